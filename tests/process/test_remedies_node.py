@@ -195,11 +195,11 @@ def test_a_document_that_crashes_the_search_process(make_cluster, tmp_path):
     client = indexed(node, 0)
     fill(client, [7])
     await_condition(node, "document_quarantined")
-    assert client.execute_command(*COUNT) == [0] and client.delete("d:7")
-    row = re.search(r"^\| `document_quarantined` .*", (harness.TOP / "docs/operate/RUNBOOK.md").read_text(), re.M)[0]
-    node.ctl(*advised(row, "restart search"))
+    with pytest.raises(redis.ResponseError, match="'d:7' .* change or delete it"):
+        client.execute_command(*COUNT)
+    assert client.delete("d:7")
     assert client.execute_command(*COUNT) == [0]
-    await_event("the warning ends", lambda: all(c["condition"] != "document_quarantined" for c in conditions(node)), every=0.05)
+    await_event("the error ends", lambda: all(c["condition"] != "document_quarantined" for c in conditions(node)), every=0.05)
     await_conditions(node)
 
 

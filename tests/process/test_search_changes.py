@@ -242,8 +242,11 @@ def test_large_values(start):
     call("JSON.SET d:json $", text)
     call("HSET d:fits t", "a" + " " * (3 << 20))
     call("HSET d:too-large t", "a" + " " * (17 << 20))
-    assert call.find("j") == {"d:json": {"$": text}} and list(call.find("h", "@t:{a}")) == ["d:fits"]
+    assert call.find("j") == {"d:json": {"$": text}}
+    call.refuses("FT.SEARCH h @t:{a}", "'d:too-large' is not indexed")
     assert int(pairs(call("FT.INFO h"))["hash_indexing_failures"]) >= 1
+    call("DEL d:too-large")
+    assert list(call.find("h", "@t:{a}")) == ["d:fits"]
     for n in range(100, 500, 100):
         call.many(["JSON.NUMINCRBY d:json $.n 1"] * 100)
         assert call.count("j", f"@n:[{n} {n}]") == 1
@@ -256,10 +259,15 @@ def test_the_limit_for_a_key_covers_all_its_indexes(start):
     call.many(f"FT.CREATE {name} SCHEMA t TAG" for name in names)
     assert sum(map(call.count, names)) == 0
     call("HSET large t", "a" + " " * 1_000_000)
-    assert sum(map(call.count, names)) == 16
+
+    def refusals():
+        replies = call.many(f"FT.SEARCH {name} * NOCONTENT" for name in names)
+        assert all(reply == [1, "large"] or "'large' is not indexed" in str(reply) for reply in replies)
+        return len(names) - replies.count([1, "large"])
+    assert refusals() == 4
     assert sum(int(pairs(call("FT.INFO", name))["hash_indexing_failures"]) > 0 for name in names) == 4
     node.await_successor(node.kill("search", 0)[0])
-    assert sum(map(call.count, names)) == 16
+    assert refusals() == 4
     call("HSET large t a")
     assert sum(map(call.count, names)) == 20
 
@@ -320,7 +328,8 @@ def test_dryrun_agrees_with_the_rights_on_an_index(start, shards):
              "FT.CREATE @ _REPLACE PREFIX 1 own: SCHEMA t TAG", "FT.DROPINDEX @"]
     allowed = {line.replace("@", name): name == "own" or (name == "read" and line in reads)
                for name in ("none", "read", "own") for line in reads + takes}
-    allowed |= {"FT.CONFIG GET TIMEOUT": True, "FT.CONFIG SET MAXSEARCHRESULTS 0": False, "SORT own:1 BY none:*": False}
+    allowed |= {"FT.CONFIG GET TIMEOUT": True, "FT.CONFIG SET MAXSEARCHRESULTS 0": False, "CRDT.IMPORT 1": False,
+                "SORT own:1 BY none:*": False}
     user = Client(node, username="u", password="x")
     for line, is_allowed in allowed.items():
         replies = [call("ACL DRYRUN u " + line), *call.many(["ACL DRYRUN u " + line], True), *user.many([line])]

@@ -1,9 +1,11 @@
 """A shortage of memory costs at most the document or the new index that does not fit."""
 import contextlib
 import json
+import re
 import select
 
 import pytest
+import redis
 
 from harness import await_event, long_or_short, receive_line, resp
 from test_export_memory import measure
@@ -50,8 +52,8 @@ def test_a_document_waits_alone_for_memory(make_cluster, text, room):
     measure(node, (measure(node, memory(node)["limit"] + 1) + room) * 100 // 95)
     for key in "kept", "deleted":
         client.rename(key, f"d:{key}")
-    assert client.execute_command(*COUNT) == [3]
-    await_event("health says so", lambda: "document_deferred" in conditions(node), every=0.1)
+    assert re.match("OOM the key 'd:(kept|deleted)' is not indexed, because it waits for room", answer_of(client, *COUNT))
+    await_event("health says so", lambda: conditions(node) & {"document_deferred", "index_failed"} == {"document_deferred"}, every=0.1)
     client.delete("d:deleted", "d:0")
     measure(node, 500 * MIB)
     await_event("it is indexed", lambda: not conditions(node), every=0.1)
@@ -59,12 +61,32 @@ def test_a_document_waits_alone_for_memory(make_cluster, text, room):
     assert "does not fit" not in node.log()
 
 
+@pytest.mark.parametrize("remedy", [("DEL", "d:large"), ("HSET", "d:large", "t", "short"), ("PEXPIRE", "d:large", 1)], ids=lambda r: r[0])
+def test_no_search_misses_a_key_that_is_too_large_to_index(make_cluster, remedy):
+    node = make_cluster(shards=1, maxmemory=0, node_memory="128mb")
+    client = indexed(node)
+    client.execute_command("FT.CREATE", "other", "PREFIX", 1, "o:", "SCHEMA", "t", "TEXT")
+    client.hset("large", "t", "word" + " " * 9 * MIB)
+    client.rename("large", "d:large")
+    for search in COUNT, ("FT.AGGREGATE", "i", "*"), ("FT.PROFILE", "i", "SEARCH", "QUERY", "word"):
+        assert answer_of(client, *search).startswith("OOM the key 'd:large' is not indexed, because its fields are too large")
+    await_event("health says so", lambda: "index_failed" in conditions(node), every=0.1)
+    assert client.execute_command("FT.SEARCH", "other", "*") == [0] and "word" in client.execute_command("FT.EXPLAIN", "i", "word")
+    node.ctl("restart", "search")
+    assert "'d:large' is not indexed" in answer_of(client, *COUNT)
+    with pytest.raises(redis.ResponseError, match="'d:large' is not indexed"):
+        client.pipeline().execute_command(*COUNT).delete("d:0").execute()
+    client.execute_command(*remedy)
+    await_event("health is content", lambda: not conditions(node), every=0.1)
+    assert client.execute_command(*COUNT) == [3 + (remedy[0] == "HSET")]
+
+
 def test_a_drop_deletes_a_key_that_is_too_large_to_index(make_cluster):
     """It fits the schema, so Redis would have indexed and deleted it."""
     node = make_cluster(shards=1, maxmemory=0, node_memory="128mb")
     client = indexed(node)
     client.hset("d:large", "t", " ".join(map(str, range(1000000, 2000000))))
-    assert client.execute_command(*COUNT) == [3] and figure(client, "indexing_failures") == 1
+    assert "'d:large' is not indexed" in answer_of(client, *COUNT) and figure(client, "indexing_failures") == 1
     client.execute_command("FT.DROPINDEX", "i", "DD")
     assert client.dbsize() == 0
 

@@ -284,14 +284,18 @@ def test_a_query_that_crashes_it_is_quarantined(make_cluster, tmp_path, instruct
     assert node.slot("search", 0)["deaths"] == 2
 
 
-def test_a_document_that_crashes_it_is_left_out(make_cluster, tmp_path):
+def test_a_document_that_crashes_it_fails_the_searches(make_cluster, tmp_path):
     node = make_cluster(programs=with_bug(tmp_path / "bin", "index_document", "trap"), core_dump="no")
     node.expect_errors("search 0")
     client = indexed(node, 0)
     fill(client, [7])
-    assert client.execute_command(*COUNT) == [0]
+    assert error_of(client, *COUNT).startswith("QUARANTINED the key 'd:7' is not indexed")
     assert "key 'd:7'" in node.ctl("crash", "show", "2")
     assert "document_quarantined" in conditions(node) and figure(client, "indexing_failures") == 1
+    client.delete("d:7")
+    with pytest.raises(redis.ResponseError, match="QUARANTINED the key 'd:7'"):
+        client.pipeline().hset("d:7", mapping={"t": "word", "n": 7}).execute_command(*COUNT).delete("d:7").execute()
+    assert client.execute_command(*COUNT) == [0]
 
 
 def test_reports(make_cluster):
@@ -486,7 +490,7 @@ def test_a_document_that_could_never_be_indexed_is_counted(make_cluster):
     client.hset("d:large", "t", "lorem ipsum " * 400000)
     client.hset("d:small", "t", "lorem")
     client.execute_command("FT.CREATE", "i", "SCHEMA", "t", "TEXT", "WITHSUFFIXTRIE")
-    assert client.execute_command(*COUNT) == [1]
+    assert "'d:large' is not indexed" in error_of(client, *COUNT)
     await_figure(client, "indexing_failures", 1)
     assert figure(client, "headroom_bytes") == 0
 
@@ -497,11 +501,11 @@ def test_a_document_of_unique_words_stays_within_node_memory(make_cluster, kind)
     client = node.client()
     client.hset("d:unique", "t", ",".join(map(str, range(100000, 800000))))
     client.execute_command("FT.CREATE", "i", "SCHEMA", "t", kind)
-    assert client.execute_command(*COUNT) == [0]
+    assert "'d:unique' is not indexed" in error_of(client, *COUNT)
     status = Path(f"/proc/{node.pid('search', 0)}/status").read_text("ascii")
     assert int(status.split("VmHWM:")[1].split()[0]) < 48 << 10
     await_figure(client, "indexing_failures", 1)
-    client.hset("d:fewer", "t", ",".join(map(str, range(100000, 200000))))
+    client.hset("d:unique", "t", ",".join(map(str, range(100000, 200000))))
     assert client.execute_command(*COUNT) == [1]
 
 

@@ -72,6 +72,7 @@ struct searchpage {
 	_Atomic uint64_t loan_bytes;         /* of new indexes, which may yet prove too large */
 	_Atomic uint64_t obsolete_bytes;     /* of removed documents, for which no key is evicted */
 	_Atomic uint64_t documents_deferred; /* left out until there is memory for them */
+	_Atomic uint64_t documents_too_large; /* left out until they are changed */
 	/* Until this monotonic time, writes wait if their keys have a prefix of a lagging index. */
 	_Alignas(64) _Atomic uint64_t held_until_ms;
 	_Atomic uint64_t held_version; /* rises after each change of the next two */

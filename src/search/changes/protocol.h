@@ -16,7 +16,8 @@
  *   CATALOG   a section with all definitions by rising id: id | library name | code. The last two
  *             are empty except the first time that the shard sends them.
  *   PUT       index id | key | deadline | document as a section
- *   REFUSE    index id | key | deadline
+ *   REFUSE    index id | key | deadline; the document is too large
+ *   DEFER     the same; there is no memory to copy it, and it will be sent again
  *   REMOVE    index id | key
  *   REPLACED  partition u8; any of its keys may have changed
  */
@@ -46,6 +47,7 @@ enum changes_record {
 	CHANGES_REMOVE,
 	CHANGES_DEADLINE, /* a PUT without the document, which has not changed */
 	CHANGES_REPLACED,
+	CHANGES_DEFER,
 };
 
 enum {

@@ -4,6 +4,7 @@ src_search_schema_libschema_a_SOURCES = \
 	include/bulkhead/search/schema/arguments.h \
 	include/bulkhead/search/schema/definition.h \
 	include/bulkhead/search/schema/document.h \
+	include/bulkhead/search/schema/omission.h \
 	include/bulkhead/search/schema/portable.h \
 	include/bulkhead/search/schema/values.h \
 	src/search/schema/arguments.c \

@@ -1,7 +1,7 @@
 /* Indexes count as data, so normally the workers stop their growth. A writer reserves before it
  * indexes a document (writer.c). This file decides what happens if it keeps being refused:
  *
- *   a large document  is left out until its memory is free; the index goes on answering
+ *   a large document  waits until its memory is free; the index is kept, but its searches fail
  *   anything else     fails the index, whose memory is freed until all of it should fit
  *
  * Invariant: an index that has never fit costs other clients no write. Unless keys can be evicted

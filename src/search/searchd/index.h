@@ -24,7 +24,7 @@ struct change {
 	uint32_t key_len, document_len;
 	uint64_t number; /* a key's deadline, or a boundary's cut */
 	union {
-		const char *problem;
+		enum search_omission omission;
 		struct schema *schema; /* a reference */
 	};
 };
@@ -36,7 +36,6 @@ struct index_state {
 	uint64_t expired_ms;     /* the time of the last expiry */
 	uint64_t last_expiry_ms; /* search_index_last_expiry_ms() */
 	uint64_t busy_ns;        /* spent on changes */
-	uint64_t quarantined;    /* documents */
 	uint32_t exact_fields;   /* the first ones, which searches may use even during a scan */
 	uint32_t expansion;      /* SEARCH_EXPANSION, or more */
 	bool is_complete;        /* no scan is under way */
@@ -44,7 +43,7 @@ struct index_state {
 	bool has_stale;          /* it may keep removed keys until that scan ends */
 	bool has_fit;    /* it has been complete with this schema, maybe in an earlier process */
 	bool is_starved; /* its next change has found no memory */
-	bool can_defer;  /* that change is a large document, which the index can go on without */
+	bool can_defer;  /* that change is a large document, which later changes may pass */
 	bool is_overdue; /* a cache has made no room for it below the line of a new index */
 	bool must_defer; /* capacity.c has stopped waiting for the memory */
 	uint64_t reusable_bytes;        /* of gaps in the heap, which the batch may fill */
@@ -76,7 +75,6 @@ struct index_writer {
 	struct changes_scope scope; /* of the scan */
 	struct image image;         /* the predecessor's, until it is loaded */
 	bool needs_scan;            /* it lacks keys until a scan of all partitions */
-	bool has_refused;           /* since then, a document that another process may accept */
 	bool has_graphs;            /* the cache has been loaded */
 	bool is_altered;            /* `graphs` is out of date */
 };

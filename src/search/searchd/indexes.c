@@ -93,7 +93,7 @@ static void on_drop(void *arg, void *index)
 static void on_put(void *arg, void *index, const struct changes_key *key)
 {
 	const struct change c = { key->is_deadline_only ? CHANGE_DEADLINE : CHANGE_PUT,
-				  .number = key->deadline_ms, .problem = key->problem };
+				  .number = key->deadline_ms, .omission = key->omission };
 	(void)arg;
 	enqueue(index, c, key->name, key->document);
 }
@@ -360,7 +360,8 @@ static struct task begin_saving(struct index *ix)
 	ix->state.has_passed_hold = false;
 	ix->readers++;
 	ix->image.head.expired_ms = ix->state.expired_ms;
-	ix->image.head.is_whole = ix->state.is_complete && !ix->writer.has_refused;
+	/* The next process may be able to index an omitted document, and finds it by a scan. */
+	ix->image.head.is_whole = ix->state.is_complete && ix->state.statistics.omitted == 0;
 	return (struct task){ run_save, finish_saving, ix };
 }
 

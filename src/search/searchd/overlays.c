@@ -236,12 +236,16 @@ struct search_index *view_engine(const struct view *v)
 	return v->whole ? v->whole : v->index->writer.engine;
 }
 
-static void apply_key(struct view *v, struct overlay_key *k, struct buf *room)
+/* Returns false, and changes nothing, if the document is quarantined. */
+static bool apply_key(struct view *v, struct overlay_key *k, struct buf *room)
 {
 	const struct overlay_record *r = overlay_document(k);
 	const struct arg document = r ? packed_expand(r->document, room) : (struct arg){ 0 };
-	const bool exists = r && r->exists && activity_blame_document(k->name, document);
-	if (v->whole && exists)
+	const bool exists = r && r->exists;
+	const bool is_quarantined = exists && !activity_blame_document(k->name, document);
+	if (is_quarantined)
+		search_fail_for_omission(&v->error, k->name, OMISSION_QUARANTINED);
+	else if (v->whole && exists)
 		search_index_put(v->whole, &(struct search_key){ .name = k->name }, document);
 	else if (v->whole)
 		search_index_remove(v->whole, k->name);
@@ -250,16 +254,17 @@ static void apply_key(struct view *v, struct overlay_key *k, struct buf *room)
 	else if (k->undo.len > 0)
 		search_index_revert(view_engine(v), &k->undo);
 	activity_blame_nothing();
+	return !is_quarantined;
 }
 
-/* Returns false if node-memory has no room for a document. Small ones share a reservation. */
-static bool apply_changed(struct view *v)
+/* Returns an error if a document cannot be indexed. Small ones share a reservation of memory. */
+static const char *apply_changed(struct view *v)
 {
 	const uint64_t expansion = writer_expansion(v->overlay.schema);
 	uint64_t reserved_bytes = 0, unspent_bytes = EXEMPT_BYTES * expansion;
 	struct buf room = { 0 };
-	bool fits = true;
-	for (struct overlay_key *k; (k = overlay_take_changed(&v->overlay));) {
+	bool fits = true, is_applied = true;
+	for (struct overlay_key *k; is_applied && (k = overlay_take_changed(&v->overlay));) {
 		const struct overlay_record *r = overlay_document(k);
 		const uint64_t added = r ? (uint64_t)k->name.len + r->document.len : 0;
 		const uint64_t bytes = added + search_index_document_bytes(view_engine(v), k->name);
@@ -274,11 +279,11 @@ static bool apply_changed(struct view *v)
 		unspent_bytes -= added * expansion;
 		v->bytes += bytes;
 		activity_expect_end(clock_mono_ms() + bytes / SLOWEST_BYTES_PER_MS);
-		apply_key(v, k, &room);
+		is_applied = apply_key(v, k, &room);
 	}
 	buf_free(&room);
 	heap_release(reserved_bytes);
-	return fits;
+	return !fits ? ERR_OOM_NODE : is_applied ? NULL : v->error.text;
 }
 
 /* Other searches go by the present time, so the index may have lost keys and fields that the
@@ -307,9 +312,9 @@ const char *view_apply(struct view *v)
 	const uint64_t begun_ns = clock_mono_ns();
 	if (!v->whole && !v->is_rewound)
 		rewind_index(v);
-	const bool fits = apply_changed(v);
+	const char *error = apply_changed(v);
 	v->cost_ns += clock_mono_ns() - begun_ns;
-	return fits ? NULL : ERR_OOM_NODE;
+	return error;
 }
 
 /* ---- tasks ---- */

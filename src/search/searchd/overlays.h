@@ -17,6 +17,7 @@ struct view {
 	struct index *index;        /* that it holds; NULL: none */
 	bool is_rewound;            /* that index, to the transaction's time */
 	struct buf rewind_undo;
+	struct search_error error; /* that view_apply() returns */
 	unsigned jobs;
 	bool is_busy;    /* a thread is matching, or reverting */
 	bool is_ended;   /* no further search will use it */

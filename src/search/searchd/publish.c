@@ -18,7 +18,7 @@ static void put_name(char dst[SEARCHPAGE_NAME_BYTES], const struct index *ix)
 static void publish_indexes(void)
 {
 	struct searchpage *page = searchd.page;
-	uint64_t count = 0, building = 0, failed = 0, quarantined = 0;
+	uint64_t count = 0, building = 0, failed = 0;
 	struct search_statistics sum = { 0 };
 	double least = changes_last_cut(searchd.changes) != 0 || !list_empty(&searchd.indexes);
 	list_each (it, &searchd.indexes) {
@@ -36,7 +36,10 @@ static void publish_indexes(void)
 			least = ix->scanned;
 			put_name(page->building, ix);
 		}
-		quarantined += ix->state.quarantined;
+		if (ix->state.statistics.too_large > 0)
+			put_name(page->failed, ix);
+		sum.too_large += ix->state.statistics.too_large;
+		sum.quarantined += ix->state.statistics.quarantined;
 		sum.documents += ix->state.statistics.documents;
 		sum.failures += ix->state.statistics.failures;
 		sum.unlinked_vectors += ix->state.statistics.unlinked_vectors;
@@ -44,7 +47,8 @@ static void publish_indexes(void)
 	page->indexes_building = building;
 	page->indexes_failed = failed;
 	page->indexed_percent = (uint64_t)(100 * least);
-	page->documents_quarantined = quarantined;
+	page->documents_quarantined = sum.quarantined;
+	page->documents_too_large = sum.too_large;
 	page->indexing_failures = sum.failures;
 	page->vectors_unlinked = sum.unlinked_vectors;
 	page->documents = sum.documents;
@@ -77,7 +81,7 @@ static unsigned put_rows(struct index_rows *rows, unsigned count, bool with_fail
 			.documents = ix->is_failed ? 0 : figures->documents,
 			.failures = figures->failures,
 			.percent = ix->state.is_complete ? 100 : (uint32_t)(100 * ix->scanned),
-			.is_failed = ix->is_failed,
+			.is_failed = ix->is_failed || figures->omitted > 0,
 		};
 		put_name(row.name, ix);
 		rows->row[count++] = row;

@@ -75,26 +75,18 @@ static bool is_too_large(const struct index_writer *w, const struct change *c)
 				 w->cost.alone_bytes) > limit / SEARCH_DOCUMENT_SHARE;
 }
 
-static void refuse(struct index_writer *w, const struct search_key *key, const char *reason)
-{
-	search_index_refuse(w->engine, key, reason);
-	w->has_refused = true;
-}
-
 static void put(struct index_writer *w, const struct change *c, struct arg name)
 {
 	const struct search_key key = { .name = name, .deadline_ms = c->number };
 	const struct arg document = { name.ptr + name.len, c->document_len };
-	if (c->problem) {
-		refuse(w, &key, c->problem);
-	} else if (is_too_large(w, c)) {
-		refuse(w, &key, "The indexed fields are too large");
-	} else if (activity_blame_document(name, document)) {
+	if (c->omission != OMISSION_NONE)
+		search_index_omit(w->engine, &key, c->omission);
+	else if (is_too_large(w, c))
+		search_index_omit(w->engine, &key, OMISSION_TOO_LARGE);
+	else if (!activity_blame_document(name, document))
+		search_index_omit(w->engine, &key, OMISSION_QUARANTINED);
+	else
 		index_document(w, &key, document);
-	} else {
-		refuse(w, &key, "The document is quarantined");
-		w->state.quarantined++;
-	}
 	activity_blame_nothing();
 }
 
@@ -180,10 +172,8 @@ static void begin_scan(struct index_writer *w, const struct change *c)
 	if (c->number == 0)
 		w->state.exact_fields = 0;
 	w->state.has_stale = search_index_statistics(w->engine).documents > 0;
-	if (is_whole) {
-		w->state.quarantined = 0;
-		w->needs_scan = w->has_refused = false;
-	}
+	if (is_whole)
+		w->needs_scan = false;
 }
 
 static bool end_scan(struct index_writer *w)
@@ -243,13 +233,13 @@ static bool can_defer(const struct index_writer *w, const struct change *c)
 	       bytes <= heap_pool_limit(POOL_SEARCH_COPIES);
 }
 
-/* Keeps a copy of the change, and turns the change into a refusal. */
+/* Keeps a copy of the change, and turns the change into an omission. */
 static void defer(struct index_writer *w, struct change *c, uint64_t needed_bytes)
 {
 	struct deferred_document *d = &w->deferred[w->state.deferred++];
 	*d = (struct deferred_document){ .needed_bytes = needed_bytes };
 	buf_append(&d->change, w->batch.data + w->at, size_of(c));
-	c->problem = "The document waits for room in node-memory";
+	c->omission = OMISSION_NO_MEMORY;
 }
 
 /* ---- changes ---- */

@@ -95,11 +95,15 @@ void search_report_health(const struct supervisor *sup, struct health *h, search
 		    "the last one has failed; see bulkheadctl cluster status");
 	if (defers_documents(sup))
 		add(h, HEALTH_DOCUMENT_DEFERRED,
-		    "searches miss a large document until node-memory has room to index it",
-		    "FT.INFO names the key");
+		    "searches fail until node-memory has room to index a large document",
+		    "their error names the key");
 	quote(page->failed, detail);
 	if (page->indexes_failed > 0)
 		add(h, HEALTH_INDEX_FAILED, "an index does not fit into memory, its searches fail",
+		    detail);
+	else if (page->documents_too_large > 0)
+		add(h, HEALTH_INDEX_FAILED,
+		    "an index has a document that is too large; its searches fail and name the key",
 		    detail);
 	snprintf(detail, sizeof(detail), "%" PRIu64 " s so far", page->waited_ms / 1000);
 	if (page->waited_ms >= WAITING_MS)
@@ -112,8 +116,8 @@ void search_report_health(const struct supervisor *sup, struct health *h, search
 		add(h, HEALTH_INDEX_BUILDING, "an index is being built", detail);
 	if (page->documents_quarantined > 0)
 		add(h, HEALTH_DOCUMENT_QUARANTINED,
-		    "a document has crashed the search process, and is left out of its index",
-		    "see bulkheadctl crash list");
+		    "a document has crashed the search process; the searches of its index fail",
+		    "their error names the key; see also bulkheadctl crash list");
 }
 
 /* ---- each index ---- */

@@ -245,7 +245,7 @@ void search_note_death(struct slot *search)
 		return;
 	const uint64_t headroom_bytes = page->headroom_bytes;
 
-	page->waited_ms = page->documents_deferred = 0;
+	page->waited_ms = page->documents_deferred = page->documents_too_large = 0;
 	page->booked_bytes = page->loan_bytes = page->obsolete_bytes = 0;
 #define FIGURE(name, help) page->name = strstr(#name, "_total") ? page->name : 0;
 #include "bulkhead/ipc/searchpage.def"

@@ -15,6 +15,7 @@
 #define BULKHEAD_SEARCH_CHANGES_READER_H
 
 #include "bulkhead/search/schema/definition.h"
+#include "bulkhead/search/schema/omission.h"
 #include "bulkhead/store/reader.h"
 
 struct changes_reader;
@@ -24,9 +25,9 @@ struct projection;
 /* The bytes are valid during the callback. */
 struct changes_key {
 	struct arg name, document;
-	uint64_t deadline_ms;  /* 0: never */
-	const char *problem;   /* static text: why there is no document; or NULL */
-	bool is_deadline_only; /* the document is unchanged, and left out */
+	uint64_t deadline_ms;          /* 0: never */
+	enum search_omission omission; /* why there is no document */
+	bool is_deadline_only;         /* the document is unchanged, and left out */
 };
 
 /* The partitions that a scan covers. */

@@ -9,6 +9,7 @@
 #define BULKHEAD_SEARCH_ENGINE_ENGINE_H
 
 #include "bulkhead/search/schema/definition.h"
+#include "bulkhead/search/schema/omission.h"
 
 struct search_index;
 struct search_request;
@@ -31,9 +32,13 @@ struct search_key {
  * does not fit the schema, which FT.INFO counts. */
 void search_index_put(struct search_index *index, const struct search_key *key,
 		      struct arg document);
-/* Leaves out and counts a key whose document the host could not read. */
-void search_index_refuse(struct search_index *index, const struct search_key *key,
-			 const char *reason);
+/* Records that the host has no document for a key. Every match fails until the key is put, is
+ * removed or expires, because the document might have been a hit. */
+void search_index_omit(struct search_index *index, const struct search_key *key,
+		       enum search_omission cause);
+/* Sets the error of a search that lacks this key, and returns false. */
+bool search_fail_for_omission(struct search_error *error, struct arg key,
+			      enum search_omission cause);
 /* For these two, the key need not be in the index. */
 void search_index_set_deadline(struct search_index *index, const struct search_key *key);
 void search_index_remove(struct search_index *index, struct arg key);
@@ -87,8 +92,9 @@ void search_index_rewind(struct search_index *index, uint64_t now_ms, struct buf
 
 struct search_statistics {
 	uint64_t documents, failures;
-	uint64_t bytes;         /* of everything, vectors included */
-	uint64_t largest_bytes; /* of a document; 0 if all are small */
+	uint64_t omitted, too_large, quarantined; /* search_index_omit(): all, and two causes */
+	uint64_t bytes;                           /* of everything, vectors included */
+	uint64_t largest_bytes;                   /* of a document; 0 if all are small */
 	uint64_t vector_bytes, unlinked_vectors;
 };
 

@@ -219,8 +219,8 @@ void overlay_write_needed_key(struct arg key, struct buf *out)
 
 /* ---- the snapshot's records (snapshot_log.h) ---- */
 
-/* Sets the document from the image. A path that takes too much work leaves the key out. */
-static void project(struct overlay *o, const struct projection *p, uint32_t omitted_names,
+/* Sets the document from the image. Returns false if a path takes too much work. */
+static bool project(struct overlay *o, const struct projection *p, uint32_t omitted_names,
 		    struct arg image, struct overlay_record *r)
 {
 	const struct projected_value value = { .image = image, .now_ms = o->now_ms };
@@ -233,6 +233,7 @@ static void project(struct overlay *o, const struct projection *p, uint32_t omit
 	r->document = packed_plain((struct arg){ own(o, mem_memdup(document.data, document.len)),
 						 (uint32_t)document.len - 1 });
 	buf_free(&document);
+	return r->exists;
 }
 
 static bool find_document(const struct overlay *o, struct wire documents, struct overlay_record *r)
@@ -271,12 +272,11 @@ static bool read_kept(struct overlay *o, const struct projection *p, struct wire
 	if (!definition_admits(&o->definition, p, &stored))
 		return true;
 	if (r.value.len > 0)
-		project(o, p, stored.omitted_names, r.value.bytes, k->kept);
-	else if (!find_document(o, documents, k->kept))
+		return project(o, p, stored.omitted_names, r.value.bytes, k->kept);
+	if (!find_document(o, documents, k->kept))
 		return false;
-	else if (!p->is_json) /* leaves out the expired fields */
-		project(o, p, stored.omitted_names, k->kept->document.bytes, k->kept);
-	return true;
+	/* Projecting a hash again leaves out its expired fields. */
+	return p->is_json || project(o, p, stored.omitted_names, k->kept->document.bytes, k->kept);
 }
 
 bool overlay_take_kept(struct overlay *o, struct buf *records)

@@ -69,7 +69,9 @@ static void apply_record(struct changes_reader *r, struct worker_link *l, struct
 	if (type == CHANGES_PUT)
 		key.document = word_of_slice(wire_section(in));
 	if (type == CHANGES_REFUSE)
-		key.problem = "The indexed fields are too large, or their paths take too long";
+		key.omission = OMISSION_TOO_LARGE;
+	if (type == CHANGES_DEFER)
+		key.omission = OMISSION_NO_MEMORY;
 	BH_ASSERT(!in->is_bad);
 	if (f == NULL || f->index == NULL)
 		return; /* if shard 0 gets it later, a scan follows */

@@ -24,8 +24,8 @@ enum {
 	VISIT_WORK = 32,
 	UNCHECKED_BYTES = 1 << 20, /* a shorter document is sent even if memory is full */
 	COPIES = 2,                /* of a document: here and in the search process */
-	/* Searches wait so long for the memory to copy a document. Then it is deferred: left out,
-	 * with its name kept in the ring. */
+	/* Searches wait so long for the memory to copy a document. Then it is deferred: its name
+	 * stays in the ring, and the searches of its indexes fail until it has been sent. */
 	STALL_MS = 1000,
 	SHORTAGE_GAP_MS = 3000, /* without a refusal, after which a shortage has ended */
 	DOCUMENT_BYTES_MAX = 256 << 20,
@@ -107,7 +107,7 @@ static void write_record(struct batch *b, const struct definition *index, struct
 	if (result == DOCUMENT_TOO_LARGE) {
 		b->out->data[begin] = is_deadline_only ? CHANGES_DEADLINE : CHANGES_REFUSE;
 	} else if (result == DOCUMENT_NO_MEMORY && has_stalled_enough(b->s, b->now_ms)) {
-		b->out->data[begin] = CHANGES_REFUSE;
+		b->out->data[begin] = CHANGES_DEFER;
 		b->work -= COSTLY_WORK;
 		b->has_deferred = true;
 		b->s->words->deferred_ms = b->now_ms;

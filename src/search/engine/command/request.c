@@ -5,6 +5,7 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/resp/writer.h"
 #include "command/profile.h"
+#include "index/index.h"
 
 static const struct request_ops *const commands[] = {
 	[SEARCH_SEARCH] = &search_ops,
@@ -104,12 +105,23 @@ const struct document_selection *search_request_selection(const struct search_re
 	return r->selection.count > 0 || r->selection.has_all_fields ? &r->selection : NULL;
 }
 
+/* Returns false, and fails the request, if the index lacks a document. */
+static bool has_all_documents(struct search_request *r, const struct search_index *index)
+{
+	const struct tree_cursor first = tree_seek(&index->table.omitted, 0, 0);
+	return !first.leaf ||
+	       search_fail_for_omission(&r->budget.error,
+					index->table.rows[tree_doc(first)].record->key.name,
+					(enum search_omission)tree_key(first));
+}
+
 void search_request_match(struct search_request *r, const struct search_index *index)
 {
 	hits_clear(&r->hits);
 	r->consumed = 0;
 	r->budget.bytes = r->parsed_bytes;
-	if (!search_budget_poll(&r->budget) || is_explained(&r->call))
+	if (!search_budget_poll(&r->budget) || is_explained(&r->call) ||
+	    !has_all_documents(r, index))
 		return;
 	if (r->ops->match)
 		r->ops->match(r, index);

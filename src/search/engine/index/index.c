@@ -85,9 +85,13 @@ void index_resize_ranks(struct search_index *index)
 
 struct search_statistics search_index_statistics(const struct search_index *index)
 {
+	const struct tree *omitted = &index->table.omitted;
 	struct search_statistics s = {
 		.documents = index->table.indexed_count,
 		.failures = index->failures.count,
+		.omitted = omitted->size,
+		.too_large = tree_count(omitted, OMISSION_TOO_LARGE, OMISSION_TOO_LARGE),
+		.quarantined = tree_count(omitted, OMISSION_QUARANTINED, OMISSION_QUARANTINED),
 		.largest_bytes = table_largest_bytes(&index->table),
 		.bytes = sizeof(*index) + table_bytes(&index->table) +
 			 table_bytes(&index->expired) + text_index_stats(index->text).bytes,

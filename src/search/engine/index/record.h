@@ -10,6 +10,7 @@ enum record_state {
 	RECORD_INDEXED,
 	RECORD_UNFIT,    /* kept so that a rescan does not count the failure again */
 	RECORD_FILTERED, /* kept only while the expiry of a field could make it pass FILTER */
+	RECORD_OMITTED,  /* without a document; the state is this plus an enum search_omission */
 };
 
 struct record {

@@ -18,6 +18,7 @@ void table_clear(struct table *t)
 	tree_clear(&t->by_deadline);
 	tree_clear(&t->by_key);
 	tree_clear(&t->by_size);
+	tree_clear(&t->omitted);
 	*t = (struct table){ .prefix_len = t->prefix_len };
 }
 
@@ -113,6 +114,8 @@ static void set_record(struct table *t, uint32_t doc, struct record *record)
 			tree_remove(&t->by_deadline, old->due_ms, doc);
 		if (old->document.len > LARGE_BYTES)
 			tree_remove(&t->by_size, UINT32_MAX - old->document.len, doc);
+		if (old->state >= RECORD_OMITTED)
+			tree_remove(&t->omitted, old->state - RECORD_OMITTED, doc);
 	}
 	if (record) {
 		t->record_bytes += record_bytes(record);
@@ -120,6 +123,8 @@ static void set_record(struct table *t, uint32_t doc, struct record *record)
 			tree_insert(&t->by_deadline, record->due_ms, doc);
 		if (record->document.len > LARGE_BYTES)
 			tree_insert(&t->by_size, UINT32_MAX - record->document.len, doc);
+		if (record->state >= RECORD_OMITTED)
+			tree_insert(&t->omitted, record->state - RECORD_OMITTED, doc);
 	} else {
 		BH_ASSERT(old);
 		tree_remove(&t->by_hash, hash_bytes(old->key.name.ptr, old->key.name.len), doc);
@@ -180,7 +185,8 @@ uint64_t table_largest_bytes(const struct table *t)
 uint64_t table_bytes(const struct table *t)
 {
 	return t->capacity * sizeof(*t->rows) + t->capacity / 4 + t->record_bytes +
-	       t->by_hash.bytes + t->by_deadline.bytes + t->by_key.bytes + t->by_size.bytes;
+	       t->by_hash.bytes + t->by_deadline.bytes + t->by_key.bytes + t->by_size.bytes +
+	       t->omitted.bytes;
 }
 
 int table_compare_key(const struct table *t, uint32_t doc, struct arg key, uint64_t rank)

@@ -21,6 +21,7 @@ struct table {
 	struct tree by_hash, by_deadline;
 	struct tree by_key;  /* the indexed documents, in the order of table_compare() */
 	struct tree by_size; /* only large documents, the largest first */
+	struct tree omitted; /* the keys without a document, by their enum search_omission */
 	uint64_t record_bytes;
 };
 

@@ -377,14 +377,34 @@ struct search_cost search_index_cost(struct search_index *index, struct arg key,
 	return survey.cost;
 }
 
-void search_index_refuse(struct search_index *index, const struct search_key *key,
-			 const char *reason)
+static const struct {
+	const char *code, *reason, *remedy;
+} omissions[] = {
+	[OMISSION_TOO_LARGE] = { "OOM", "its fields are too large or their paths take too long",
+				 "shorten or delete it" },
+	[OMISSION_NO_MEMORY] = { "OOM", "it waits for room in 'node-memory'",
+				 "raise that or remove data" },
+	[OMISSION_QUARANTINED] = { "QUARANTINED", "it has crashed the search process",
+				   "change or delete it" },
+};
+
+bool search_fail_for_omission(struct search_error *error, struct arg key,
+			      enum search_omission cause)
 {
-	struct record *r = record_create(index, key, word_of(""), RECORD_UNFIT);
-	uint32_t doc = find_or_add(index, key->name);
+	return search_fail(error, "%s the key '%.*s' is not indexed, because %s; %s",
+			   omissions[cause].code, WORD_PRINT(key), omissions[cause].reason,
+			   omissions[cause].remedy);
+}
+
+void search_index_omit(struct search_index *index, const struct search_key *key,
+		       enum search_omission cause)
+{
+	struct record *r = record_create(index, key, word_of(""), RECORD_OMITTED + cause);
+	const uint32_t doc = find_or_add(index, key->name);
+	const struct record *old = index->table.rows[doc].record;
 	forget_expired(index, key->name);
-	if (is_new_failure(index->table.rows[doc].record, r))
-		failures_add(&index->failures, key->name, reason);
+	if (!old || old->state != r->state)
+		failures_add(&index->failures, key->name, omissions[cause].reason);
 	replace(index, doc, r);
 }
 
