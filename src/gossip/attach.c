@@ -79,7 +79,7 @@ static struct mesh_options options_of(const struct gossip *g)
 	struct mesh_options options = {
 		.peer_count = (unsigned)count,
 		.address = membership_own_address(g),
-		.sends_only_durable = s->appendfsync == FSYNC_ALWAYS,
+		.sends_only_durable = cluster_mode(s).holds_replies,
 		.merge_data = s->cluster_merge_data,
 		.serves_while_syncing = s->serve_while_syncing,
 		.repairs_shards = s->recover == RECOVERY_PEERS,

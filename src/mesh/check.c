@@ -165,8 +165,9 @@ static const char *check_primary(const struct mesh *m)
 	REQUIRE(partset_includes(&pr->named, &pr->handover.partitions),
 		"a node hands over only its own partitions");
 	REQUIRE(pr->lease_us <= m->now.mono_us + LEASE_US, "the lease is short");
-	const bool is_interim = m->consensus != NULL && m->consensus->is_interim;
-	const struct partset writable = is_interim ? (struct partset){ 0 } : pr->writable;
+	const struct consensus *c = m->consensus;
+	const bool withholds = c != NULL && (c->is_interim || c->suspension == SUSPENSION_DRAINED);
+	const struct partset writable = withholds ? (struct partset){ 0 } : pr->writable;
 	REQUIRE(m->routing.version == 0 || members_self(m)->state >= MEMBER_LEFT ||
 			partset_equals(&m->routing.routes.writable, &writable),
 		"the routes show what is writable");

@@ -1,7 +1,7 @@
 """`consistency = strong` beside Valkey 9.1 with two replicas and WAIT 1, and etcd, for scripts/bench.
 
-Each system has three nodes on loopback, and all clients use its primary. etcd syncs every write, so it belongs beside
-`appendfsync always`. Its load is gRPC from h2load: one key, and as many streams per connection as the others have pipelined.
+Each system has three nodes on loopback, and all clients use its primary. Like Bulkhead, etcd syncs every write.
+Its load is gRPC from h2load: one key, and as many streams per connection as the others have pipelined.
 """
 import argparse
 import contextlib
@@ -122,12 +122,12 @@ def print_table(options: argparse.Namespace, title: str, loads: dict[str, Load])
 
 def print_speed(bench: ModuleType, options: argparse.Namespace) -> None:
     with contextlib.ExitStack() as stack:
-        strong, synced, plain = (stack.enter_context(failover.led_by_first(bench, "primary", *settings))[0] for settings in (
-            ["consistency=strong"], ["consistency=strong", "appendfsync=always"], []))
+        strong, plain = (stack.enter_context(failover.led_by_first(bench, "primary", *settings))[0] for settings in (
+            ["consistency=strong"], []))
         valkey = stack.enter_context(replication.Bench(bench, options).servers("valkey", 2))[0]
         valkey.call("CONFIG", "SET", "auto-aof-rewrite-percentage", "0")
         etcd = Etcd(bench, stack)
-        for server in (strong, synced, plain, valkey):
+        for server in (strong, plain, valkey):
             bench.pipeline_all(server, ([b"SET", b"key:%012d" % i, shapes.VALUE] for i in range(shapes.KEYS)))
         etcd_put = etcd.load("Put", ETCD_KEY, shapes.VALUE)
         etcd_put(1, 1, WARMUP_SECONDS)
@@ -140,7 +140,6 @@ def print_speed(bench: ModuleType, options: argparse.Namespace) -> None:
             "Bulkhead, strong": resp_load(bench, strong, [SET]),
             "Valkey 9.1, WAIT 1 after each request": resp_load(bench, valkey, [SET, WAIT]),
             "Valkey 9.1, WAIT 1 after each pipeline": resp_load(bench, valkey, [SET], (WAIT,)),
-            "Bulkhead, strong, `appendfsync always`": resp_load(bench, synced, [SET]),
             "etcd": etcd_put})
 
 

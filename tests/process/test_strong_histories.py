@@ -48,6 +48,6 @@ def test_a_broken_rule_is_found(tmp_path, fault_programs, rule):
 
 if harness.IS_LONG:
     @pytest.mark.parametrize("nodes", [3, 5])
-    @pytest.mark.parametrize("appendfsync, more", [("everysec", faults.CLOCKS), ("always", faults.BLACKOUTS)], ids=["everysec", "always"])
-    def test_all_faults(tmp_path, nodes, appendfsync, more):
-        check(tmp_path, nodes, EVERYTHING + more, seconds=LONG_S, appendfsync=appendfsync)
+    @pytest.mark.parametrize("more", [faults.CLOCKS, faults.BLACKOUTS], ids=["clocks", "blackouts"])
+    def test_all_faults(tmp_path, nodes, more):
+        check(tmp_path, nodes, EVERYTHING + more, seconds=LONG_S)

@@ -280,7 +280,7 @@ def test_the_lease_is_checked_after_the_read(make_mesh):
 
 
 def test_uncommitted_writes_are_replaced(make_mesh):
-    mesh, primary, replicas = start(make_mesh, relayed=True, appendfsync="always", worker_stall_ms=600000)
+    mesh, primary, replicas = start(make_mesh, relayed=True, worker_stall_ms=600000)
     large = "x" * (1 << 20)  # its partition is copied in pieces
     assert call(primary, "MSET", "counter", 1, "{large}", large, "deleted", "kept") == "OK"
     assert call(primary, "FUNCTION", "LOAD", library("f", 1)) == "f"
@@ -466,9 +466,11 @@ def test_a_replica_recovers_to_one_cut(make_mesh):
     await_stale(mesh, call(primary, "MGET", *keys), "MGET", *keys)
 
 
-def test_acknowledged_writes_survive_a_power_failure_of_all_nodes(make_mesh):
+@pytest.mark.parametrize("settings", [{}, {"appendfsync": "everysec"}], ids=["default", "everysec"])
+def test_acknowledged_writes_survive_a_power_failure_of_all_nodes(make_mesh, settings):
     rng = seeded()
-    mesh, disks = start_on_disks(make_mesh, rng, appendfsync="always")
+    mesh, disks = start_on_disks(make_mesh, rng, **settings)
+    assert ("appendfsync everysec is ignored" in mesh[0].log()) == bool(settings)
     keys = mesh[0].keys_on(0, 1, "a") + mesh[0].keys_on(1, 1, "b")
     for _ in range(long_or_short(20, 2)):
         primary = serving_primary(mesh)

@@ -65,6 +65,8 @@ void strong_enable(void)
 	primary_enable(false);
 	sim.is_strong = true;
 	sim.consistency_wait_ms = 5000;
+	EACH_NODE (n)
+		n->fsyncs_always = true;
 }
 
 const struct mesh_commit *strong_commit(const struct node *n)
@@ -206,7 +208,7 @@ void strong_after_step(struct node *n)
 
 void strong_note_loss(struct node *n, enum loss loss)
 {
-	if (loss >= LOSE_WAL || (loss == LOSE_TAIL && !n->fsyncs_always))
+	if (loss >= LOSE_WAL)
 		history.forgot_us[n->index] = sim.now_us;
 }
 

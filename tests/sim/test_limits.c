@@ -176,7 +176,7 @@ static void run_seed(uint64_t seed)
 						pause_the_writer_with_a_write_in_flight,
 						leave_a_replica_behind, restart_a_process };
 	prepare(seed, seed % 5 == 0 ? 5 : 3, seed % 2 == 1 ? STRONG : seed / 2 % STRONG);
-	const bool fsyncs_always = one_in(3), is_tight = !one_in(4);
+	const bool fsyncs_always = one_in(3) || sim.is_strong, is_tight = !one_in(4);
 	EACH_NODE (n)
 		n->fsyncs_always = fsyncs_always;
 	start_with_data(below(SHAPES));
@@ -311,8 +311,6 @@ START_TEST(test_limits_the_primary_dies_while_all_replicas_merge_in_place)
 		       count = sim_option("ROUNDS", test_is_long() ? 300 / SLOWDOWN : 6);
 	for (uint64_t seed = first; seed < first + count; seed++) {
 		prepare(seed, 3, STRONG);
-		EACH_NODE (n)
-			n->fsyncs_always = true;
 		start_with_data(seed % SHAPES);
 		limit_memory();
 		begin_a_large_cut();

@@ -41,11 +41,9 @@ static void configure(uint64_t seed)
 	sim.piece_bytes = one_in(4) ? 0 : 32u << below(5);
 	if (one_in(3))
 		sim.pending_bytes = 2048 << below(4);
-	const bool all_fsync = one_in(3), drifts = one_in(2);
-	EACH_NODE (n) {
-		n->fsyncs_always |= all_fsync;
+	const bool drifts = one_in(2);
+	EACH_NODE (n)
 		n->rate_ppm = drifts ? ((int64_t)below(3) - 1) * RATE_PPM_MAX : 0;
-	}
 }
 
 static void run_seed(uint64_t seed)
@@ -113,18 +111,16 @@ static struct node *const a = &sim.node[0], *const b = &sim.node[1], *const c = 
 
 static const char *broken_rule; /* planted once the cluster has a primary */
 
-static void prepare(unsigned nodes, bool fsyncs_always)
+static void prepare(unsigned nodes)
 {
 	sim_init(1, nodes);
 	sim.tags = 4;
 	strong_enable();
-	EACH_NODE (n)
-		n->fsyncs_always = fsyncs_always;
 }
 
-static void start(unsigned nodes, bool fsyncs_always)
+static void start(unsigned nodes)
 {
-	prepare(nodes, fsyncs_always);
+	prepare(nodes);
 	sim_start();
 	sim_run(2 * SECOND);
 	ck_assert_ptr_eq(strong_primary(), a);
@@ -181,7 +177,7 @@ static uint64_t term_of(const struct node *n)
 
 START_TEST(test_strong_a_write_takes_one_round_trip)
 {
-	start(3, false);
+	start(3);
 	const uint64_t began_us = sim.now_us;
 	const unsigned write = workload_increment(a, 0);
 	ck_assert(!strong_is_acknowledged(write));
@@ -200,7 +196,7 @@ END_TEST
 
 START_TEST(test_strong_a_replica_regains_an_idle_partition)
 {
-	start(3, false);
+	start(3);
 	for (unsigned i = 0; i < 8; i++) {
 		disk_fsync(c);
 		(void)workload_increment(a, 0);
@@ -216,7 +212,7 @@ END_TEST
 START_TEST(test_strong_fails_over_in_time)
 {
 	for (unsigned fault = 0; fault < 4; fault++) {
-		start(fault == 3 ? 5 : 3, false);
+		start(fault == 3 ? 5 : 3);
 		(void)write_for(200 * MS);
 		if (fault == 0)
 			disk_power_off(a, LOSE_TAIL, 60 * SECOND);
@@ -238,7 +234,7 @@ END_TEST
 
 START_TEST(test_strong_uncommitted_writes_are_replaced)
 {
-	start(3, false);
+	start(3);
 	isolate(a);
 	const unsigned write = workload_increment(a, 0);
 	sim_run(3 * SECOND);
@@ -256,7 +252,7 @@ END_TEST
 
 START_TEST(test_strong_uncommitted_writes_that_return_are_replaced_again)
 {
-	start(3, false);
+	start(3);
 	isolate(a);
 	const unsigned write = workload_increment(a, 0);
 	sim_run(3 * SECOND);
@@ -273,7 +269,7 @@ END_TEST
 
 START_TEST(test_strong_restarts_keep_the_primary)
 {
-	start(3, false);
+	start(3);
 	const uint64_t term = term_of(a);
 	worker_kill(a->worker, 5 * MS);
 	ck_assert_uint_lt(write_for(SECOND), 100 * MS);
@@ -306,7 +302,7 @@ START_TEST(test_strong_outlasts_a_clock_that_jumps)
 	for (unsigned i = 0; i < 3; i++) {
 		struct node *const n = i == 0 ? b : a;
 		const bool is_confirmed = i == 2;
-		start(5, false);
+		start(5);
 		jump(n);
 		if (is_confirmed)
 			jump(&sim.node[4]);
@@ -329,7 +325,7 @@ END_TEST
 
 START_TEST(test_strong_hands_over)
 {
-	start(3, false);
+	start(3);
 	ck_assert_int_eq(membership_command(a, "failover --to 3", 0), MESH_PENDING);
 	ck_assert_uint_lt(write_for(SECOND), 200 * MS);
 	ck_assert_int_eq(membership_command(a, "failover --to 3", 1000), MESH_DONE);
@@ -347,18 +343,14 @@ END_TEST
 
 START_TEST(test_strong_survives_a_power_failure_of_all)
 {
-	for (unsigned always = 0; always < 2; always++) {
-		start(3, always);
-		(void)write_for(1500 * MS);
-		EACH_NODE (n)
-			disk_power_off(n, LOSE_TAIL, n == a ? 60 * SECOND : SECOND);
-		sim_run(6 * SECOND);
-		ck_assert_int_eq(strong_primary() != NULL, always);
-		if (!always)
-			assert_says(node_status(b)->primary.obstacle, "may have lost writes");
-		finish();
-		ck_assert_int_eq(strong.loss_term == 0, always);
-	}
+	start(3);
+	(void)write_for(1500 * MS);
+	EACH_NODE (n)
+		disk_power_off(n, LOSE_TAIL, n == a ? 60 * SECOND : SECOND);
+	sim_run(6 * SECOND);
+	ck_assert_ptr_nonnull(strong_primary());
+	finish();
+	ck_assert_uint_eq(strong.loss_term, 0);
 }
 END_TEST
 
@@ -370,11 +362,9 @@ static bool has_logged_loss(void)
 /* The winner dies before it has saved the possible loss, so the others may not forget theirs. */
 START_TEST(test_strong_a_possible_loss_is_reported_by_any_primary)
 {
-	start(3, false);
+	start(3);
 	EACH_NODE (n)
-		disk_fsync(n);
-	EACH_NODE (n)
-		disk_power_off(n, LOSE_TAIL, SECOND);
+		disk_power_off(n, n == a ? LOSE_TAIL : LOSE_WAL, SECOND);
 	for (const uint64_t end_us = sim.now_us + 10 * SECOND; !has_logged_loss(); sim_run(100))
 		ck_assert_uint_lt(sim.now_us, end_us);
 	a->members.due_us = a->members.slow_until_us = sim.now_us + 5 * SECOND;
@@ -390,9 +380,9 @@ END_TEST
 /* ---- hazards: each case loses a write or has two leases if one rule is broken ---- */
 
 /* Afterwards only a and b have the last writes, and a is cut off. */
-static void leave_c_behind(bool fsyncs_always)
+static void leave_c_behind(void)
 {
-	start(3, fsyncs_always);
+	start(3);
 	isolate(c);
 	(void)write_for(200 * MS);
 	faults_heal();
@@ -407,7 +397,7 @@ static void expect_no_primary(void)
 
 static void only_a_stale_node_can_lead(void)
 {
-	leave_c_behind(false);
+	leave_c_behind();
 	primaries.host[b->index].has_no_proxy = true;
 	expect_no_primary();
 	assert_says(node_status(c)->primary.obstacle, "node 2 has the latest writes");
@@ -416,10 +406,10 @@ static void only_a_stale_node_can_lead(void)
 
 static void a_voter_forgets(void)
 {
-	for (enum loss loss = LOSE_TAIL; loss <= LOSE_DISK; loss++) {
-		if (loss != LOSE_TAIL)
+	for (enum loss loss = LOSE_WAL; loss <= LOSE_DISK; loss++) {
+		if (loss != LOSE_WAL)
 			finish();
-		leave_c_behind(false);
+		leave_c_behind();
 		disk_power_off(b, loss, 10 * MS);
 		expect_no_primary();
 		ck_assert_uint_eq(node_status(b)->consensus.vote, MESH_VOTE_RECOVERING);
@@ -429,7 +419,7 @@ static void a_voter_forgets(void)
 /* b has helped to replace a, forgets that, and then meets only a. */
 static void a_deposed_primary_meets_an_empty_node(void)
 {
-	start(3, false);
+	start(3);
 	isolate(a);
 	(void)write_for(7 * SECOND); /* until its links have timed out */
 	ck_assert_ptr_nonnull(strong_primary());
@@ -445,7 +435,7 @@ static void a_worker_of_the_primary_loses_a_write(void)
 	for (unsigned i = 0; i < 12; i++) {
 		if (i > 0)
 			finish();
-		start(3, false);
+		start(3);
 		struct worker *const w = node_worker(a, sim.tag[0].partition);
 		disk_fsync(a);
 		const unsigned write = workload_increment(a, 0);
@@ -459,7 +449,7 @@ static void a_worker_of_the_primary_loses_a_write(void)
 /* c is free to elect, and b has granted a's lease. */
 static void a_grantor_restarts(void)
 {
-	start(3, false);
+	start(3);
 	network_cut(a, c);
 	sim_run(3 * SECOND);
 	network_cut(a, b);
@@ -470,7 +460,7 @@ static void a_grantor_restarts(void)
 
 static void the_power_fails_before_a_sync(void)
 {
-	start(3, true);
+	start(3);
 	EACH_NODE (n)
 		n->fsync_us = sim.now_us + SECOND;
 	(void)write_for(100 * MS);
@@ -480,7 +470,7 @@ static void the_power_fails_before_a_sync(void)
 
 static void the_power_fails_before_a_vote_is_saved(void)
 {
-	start(3, true);
+	start(3);
 	isolate(a);
 	b->members.slow_until_us = c->members.slow_until_us = sim.now_us + 8 * SECOND;
 	(void)write_for(7 * SECOND);
@@ -492,7 +482,7 @@ static void the_power_fails_before_a_vote_is_saved(void)
 
 static void the_primary_is_cut_off(void)
 {
-	start(3, false);
+	start(3);
 	isolate(a);
 	(void)write_for(3 * SECOND);
 }
@@ -500,7 +490,7 @@ static void the_primary_is_cut_off(void)
 /* Its uncommitted write must be gone by then. */
 static void a_deposed_primary_leads_again(void)
 {
-	start(3, false);
+	start(3);
 	isolate(a);
 	(void)workload_increment(a, 0);
 	sim_run(3 * SECOND);
@@ -546,7 +536,7 @@ END_TEST
 
 START_TEST(test_strong_keeps_an_odd_number_of_voters)
 {
-	prepare(5, false);
+	prepare(5);
 	struct node *const d = &sim.node[3], *const e = &sim.node[4];
 	EACH_NODE (n)
 		n->listed = n->index < 3 ? 7 : 1;
@@ -575,7 +565,7 @@ END_TEST
 /* It is a member before it learns that its id still has a vote. */
 START_TEST(test_strong_a_returned_voter_cannot_leave)
 {
-	start(3, false);
+	start(3);
 	ck_assert_int_eq(run_command(a, "forget 3 --force"), MESH_DONE);
 	sim_run(SECOND);
 	disk_power_off(a, LOSE_TAIL, 5 * SECOND);
@@ -591,7 +581,7 @@ END_TEST
 
 START_TEST(test_strong_a_node_leaves_with_uncommitted_writes)
 {
-	prepare(4, false);
+	prepare(4);
 	struct node *const d = &sim.node[3];
 	EACH_NODE (n)
 		n->listed = 7;
@@ -612,7 +602,7 @@ END_TEST
 
 START_TEST(test_strong_recovers_without_the_majority)
 {
-	start(3, false);
+	start(3);
 	(void)write_for(SECOND);
 	ck_assert_int_eq(membership_command(c, "recover --accept-data-loss", 0), MESH_FAILED);
 	isolate(c);
@@ -622,18 +612,18 @@ START_TEST(test_strong_recovers_without_the_majority)
 	sim_run(3 * SECOND);
 	ck_assert_int_eq(membership_command(c, "recover --dry-run", 0), MESH_DONE);
 	assert_says(sim.answer, "node 2 is forgotten");
+	a->members.is_doomed = b->members.is_doomed = true;
 	ck_assert_int_eq(run_command(c, "recover --accept-data-loss"), MESH_DONE);
 	ck_assert_uint_lt(write_for(SECOND), 100 * MS);
 	ck_assert_uint_gt(strong.lost_writes, 0);
 	assert_says(node_status(c)->consensus.warning, "no failure is tolerated");
-	a->members.is_doomed = b->members.is_doomed = true;
 	finish();
 }
 END_TEST
 
 START_TEST(test_strong_recovery_gives_all_shards_the_same_libraries)
 {
-	start(3, false);
+	start(3);
 	disk_power_off(b, LOSE_TAIL, 60 * SECOND);
 	disk_power_off(c, LOSE_TAIL, 60 * SECOND);
 	disk_fsync(a);
@@ -659,7 +649,7 @@ static void restart_all(void)
 
 START_TEST(test_strong_is_entered_and_left)
 {
-	prepare(3, false);
+	prepare(3);
 	sim.is_strong = sim.is_causal = primaries.is_checked = false;
 	memset(primaries.writers, 0, sizeof(primaries.writers));
 	sim_start();
@@ -691,7 +681,7 @@ END_TEST
  * backup of the abandoned history. */
 START_TEST(test_strong_distrusts_the_cut_of_a_restored_node)
 {
-	prepare(4, false);
+	prepare(4);
 	struct node *const d = &sim.node[3];
 	EACH_NODE (n)
 		n->listed = 7;
@@ -712,7 +702,7 @@ END_TEST
 
 START_TEST(test_strong_refuses_a_node_with_other_data)
 {
-	prepare(4, false);
+	prepare(4);
 	struct node *const d = &sim.node[3];
 	EACH_NODE (n)
 		n->listed = 7;

@@ -15,7 +15,7 @@ def _choose(node, rng, program):
 
 
 def forget_unsynced(deployment, node):
-    if deployment.settings.get("appendfsync") != "always":
+    if deployment.settings.get("appendfsync") != "always" and not deployment.mode.is_strong:
         deployment.round.forgetful_hosts.add(node.host)
 
 

@@ -129,7 +129,7 @@ struct mesh_options {
 		peers[MEMBERSHIP_SEEDS_MAX]; /* seeds; copied; opaque here; may include this node */
 	unsigned peer_count;
 	const char *address;     /* where peers dial this node; "": nowhere; NULL: as before */
-	bool sends_only_durable; /* the WAL is on, with appendfsync always */
+	bool sends_only_durable; /* every write is synced at once; implied in strong mode */
 	bool merge_data;         /* cluster-merge-data */
 	bool serves_while_syncing;
 	bool repairs_shards;   /* recover = peers */

@@ -32,7 +32,7 @@ struct vote_state {
 	uint64_t term;        /* it takes part in no earlier one */
 	uint32_t vote;        /* whom it voted for or follows in that term; 0: nobody */
 	uint32_t recovery;    /* enum recovery_state */
-	uint64_t is_volatile; /* it acknowledges cuts that are not durable yet */
+	uint64_t is_volatile; /* a release up to 0.4.0 has acknowledged unsynced cuts */
 	struct cut_id floor;  /* a node that starts with less has lost writes */
 	struct voters voters;
 };

@@ -19,6 +19,11 @@ static bool is_cluster(const struct settings *s)
 	return cluster_mode(s).has_cluster_protocol;
 }
 
+static bool is_strong(const struct settings *s)
+{
+	return cluster_mode(s).replies_need_majority;
+}
+
 static bool ignores_priority(const struct settings *s)
 {
 	return s->replica_priority != 0 && is_member(s) && !cluster_mode(s).has_one_role;
@@ -37,6 +42,8 @@ static const struct rule {
 	bool (*applies)(const struct settings *); /* NULL: always */
 	const char *advice;
 } rules[] = {
+	{ SETTING_ID_appendfsync, "always", is_strong,
+	  "with consistency = strong, every write is synced before its reply" },
 	{ SETTING_ID_inert_cluster_allow_pubsubshard_when_down, "yes", is_cluster,
 	  "a slot's channels do not depend on other slots" },
 	{ SETTING_ID_inert_cluster_allow_reads_when_down, "no", is_cluster,

@@ -35,8 +35,7 @@ static void note_durable(struct mesh *m)
 			if (channel_durable_lsn(&m->channel[i]) >= cut->mark[i] ||
 			    FAULT_BREAKS("strong.durable"))
 				continue;
-			if (m->sends_only_durable)
-				wake_in(m, BATCH_US);
+			wake_in(m, BATCH_US);
 			return;
 		}
 		log->durable = cut->index;
@@ -44,15 +43,11 @@ static void note_durable(struct mesh *m)
 	}
 }
 
-/* Returns the index up to which this node may be counted on. */
+/* Returns the index up to which this node may be counted on: what a power failure leaves it. */
 static uint64_t acknowledge(struct mesh *m)
 {
 	struct consensus *c = m->consensus;
-	/* After a crash, only the saved flag tells this node that it may have lost cuts. A change
-	 * that clears it can reach the disk at any moment. */
-	const bool is_volatile = c->saved.is_volatile && vote_state_of(m)->is_volatile;
-	const struct cut_id cut = { c->log.term, is_volatile ? c->log.held : c->log.durable };
-	BH_ASSERT(cut.index <= c->log.durable || c->saved.is_volatile);
+	const struct cut_id cut = { c->log.term, c->log.durable };
 	if (cut.index != 0 && cut_precedes(c->acknowledged, cut))
 		c->acknowledged = cut;
 	return cut.index;

@@ -5,7 +5,8 @@
  * lost promises does not count at all until such a cut has been committed without it: it may have
  * voted for a later primary than the one that it hears.
  *
- * Invariant: a node acknowledges a cut that is not durable only while its saved vote state says so.
+ * A node acknowledges only durable cuts, so a crash loses none. Releases up to 0.4.0 also
+ * acknowledged others, and then left `is_volatile` in the member file.
  */
 #include "consensus/vote_state.h"
 
@@ -49,7 +50,7 @@ void vote_state_open(struct mesh *m, const struct mesh_config *config)
 	/* A restart of gossip alone loses nothing, so only its first process checks this. */
 	if (vote_state->is_volatile && !config->commit.is_recovery_saved)
 		mark_recovering(m, RECOVERING_WRITES,
-				"it was not shut down cleanly, and appendfsync was not always");
+				"an earlier release, which did not sync every write, has crashed");
 }
 
 void vote_state_note_saved(struct mesh *m)
@@ -127,7 +128,6 @@ void vote_state_review(struct mesh *m)
 	struct consensus *c = m->consensus;
 	const struct mesh_host *host = &m->primary.host;
 	const bool is_ending = host->is_stopping || host->is_restarting;
-	const bool is_volatile = !m->sends_only_durable && !is_ending;
 	if (vote_state_of(m)->term < c->witness.term && !FAULT_BREAKS("strong.forget")) {
 		mark_recovering(m, RECOVERING_VOTES,
 				"its data directory is older than a peer remembers");
@@ -139,13 +139,13 @@ void vote_state_review(struct mesh *m)
 		return;
 	if (lacks_cuts(m))
 		mark_recovering(m, RECOVERING_WRITES, "it has lost writes that it acknowledged");
-	/* The previous gossip process may have acknowledged all that the shards hold. */
+	/* The earlier release may have acknowledged all that the shards hold. */
 	if (vote_state_of(m)->is_volatile && vote_state_of(m)->recovery == RECOVERED &&
 	    c->acknowledged.term == 0)
 		c->acknowledged = c->log.cut;
 	/* A graceful shutdown saves the floor, so that the next start can verify its data. */
-	if (vote_state_of(m)->is_volatile != is_volatile || (is_ending && !c->was_ending))
-		vote_state_change(m)->is_volatile = is_volatile;
+	if (vote_state_of(m)->is_volatile || (is_ending && !c->was_ending))
+		vote_state_change(m)->is_volatile = false;
 	c->was_ending = is_ending;
 	if (vote_state_of(m)->recovery != RECOVERED && c->log.source != NULL)
 		recover(m, c->log.source);

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/list.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
@@ -359,7 +360,7 @@ static bool has_wal_error(void)
 static bool is_wal_failing(void)
 {
 	bool waits = x.stage == STAGE_STARTS || x.stage == STAGE_WRITES ||
-		     (x.stage == STAGE_MARKS && proxy.settings.appendfsync == FSYNC_ALWAYS);
+		     (x.stage == STAGE_MARKS && cluster_mode(&proxy.settings).holds_replies);
 	return waits && (has_wal_error() || (x.client && proxy.mono_ms - x.since_ms > WAL_MS));
 }
 

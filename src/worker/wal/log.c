@@ -111,16 +111,24 @@ static void maintain_unsynced(struct worker *w)
 	unsynced_maintain(&w->shard, is_wanted);
 }
 
+/* Returns the value of appendfsync that is in effect. */
+static enum settings_appendfsync sync_mode(const struct settings *s)
+{
+	/* A node counts for a commit only with what it has on disk. */
+	if (cluster_mode(s).replies_need_majority)
+		return FSYNC_ALWAYS;
+	/* Peers wait for a member's writes to become durable before they leave or drop a copy,
+	 * and a replica waits for that before it serves a full sync. */
+	if (s->appendfsync == FSYNC_NO && (cluster_mode(s).is_member || s->replicaof[0]))
+		return FSYNC_EVERYSEC;
+	return (enum settings_appendfsync)s->appendfsync;
+}
+
 void log_apply_settings(struct worker *w)
 {
 	if (!w->log)
 		return;
-	/* Peers wait for a member's writes to become durable before they leave or drop a copy,
-	 * and a replica waits for that before it serves a full sync. */
-	bool is_awaited = (cluster_mode(&w->settings).is_member || w->settings.replicaof[0]) &&
-			  w->settings.appendfsync == FSYNC_NO;
-	atomic_store_explicit(&w->log->fsync, is_awaited ? FSYNC_EVERYSEC : w->settings.appendfsync,
-			      memory_order_relaxed);
+	atomic_store_explicit(&w->log->fsync, sync_mode(&w->settings), memory_order_relaxed);
 	if (w->shard.journal.wal)
 		maintain_unsynced(w);
 	doorbell_kick(w->log->writer_bell.fd); /* under appendfsync no, it sleeps without a timer */

@@ -17,7 +17,7 @@ fault = contextlib.contextmanager
 NETWORK = ["isolate", "mute", "deafen", "split", "bridge", "shatter", "cut_at_random"]
 PROCESSES = [f"{verb}_{role}" for verb in ("kill", "stop") for role in ("worker", "proxy", "gossip", "supervisor", "node")] + ["crash_worker"]
 DISKS = ["fail_power", "lose_disk", "restore_backup"]
-BLACKOUTS = ["kill_all", "fail_all_power"]  # only `appendfsync always` promises to survive these
+BLACKOUTS = ["kill_all", "fail_all_power"]
 SCENARIOS = ["forget_writes", "forget_election", "interrupt_copy"]
 PLANNED = ["hand_over", "restart_gossip", "upgrade", "reshard", "restart_all", "replace"]
 CLOCKS = ["step_clock"]
@@ -179,7 +179,7 @@ class Faults:
     @fault
     def forget_writes(self, _):
         """Those outside have missed the latest writes. The backup is newer than all that they know."""
-        how = self.rng.choice(DISKS)
+        how = self.rng.choice(["lose_disk", "restore_backup"])
         forgetful, *others = self._others(self.nodes.await_settled())
         outside = others[:len(self.nodes) // 2]
         with self._separate(outside, self._others(*outside), []):
