@@ -3,6 +3,7 @@
 
 #include <openssl/err.h>
 #include <openssl/rand.h>
+#include <openssl/x509v3.h>
 #include <string.h>
 #include <strings.h>
 #include <sysexits.h>
@@ -132,6 +133,26 @@ static bool set_trust(SSL_CTX *ssl, const struct tls_config *config, char *error
 	return tls_refuse(error, "a CA certificate is required to verify the remote end");
 }
 
+/* A CA usually signs the certificates of applications too, so only a name proves that the remote
+ * end is a member. A wildcard in a certificate stands for no name but itself. */
+static bool set_peer_names(SSL_CTX *ssl, const char *list, char *error)
+{
+	X509_VERIFY_PARAM *param = SSL_CTX_get0_param(ssl);
+	bool has_name = false;
+
+	X509_VERIFY_PARAM_set_hostflags(param, X509_CHECK_FLAG_ALWAYS_CHECK_SUBJECT |
+						       X509_CHECK_FLAG_NO_WILDCARDS);
+	for (const char *at = list ? list : ""; *(at += strspn(at, " \t")) != '\0';) {
+		const size_t len = strcspn(at, " \t");
+
+		if (!X509_VERIFY_PARAM_add1_host(param, at, len))
+			return tls_refuse(error, "invalid peer name '%.*s'", (int)len, at);
+		has_name = true;
+		at += len;
+	}
+	return has_name || tls_refuse(error, "peers without a secret need tls-peer-names");
+}
+
 /* Takes missing intermediates from the trusted CAs once; OpenSSL would do it in every handshake. */
 static void complete_chain(SSL_CTX *ssl)
 {
@@ -162,6 +183,8 @@ static bool configure(SSL_CTX *ssl, const struct tls_config *config, bool connec
 		return tls_refuse(error, "a secret or certificates are required");
 	if (!set_ciphers(ssl, config, error) || !set_identity(ssl, config, connects, error) ||
 	    !set_trust(ssl, config, error))
+		return false;
+	if (is_peer && !set_peer_names(ssl, config->peer_names, error))
 		return false;
 	complete_chain(ssl);
 	return tls_load_dh_params(ssl, &config->credentials->file[CREDENTIAL_DH_PARAMS], error);

@@ -1,5 +1,6 @@
 /* OpenSSL's errors, in words that tell an operator what to correct. */
 #include <openssl/err.h>
+#include <openssl/x509v3.h>
 #include <stdarg.h>
 #include <stdio.h>
 
@@ -90,7 +91,12 @@ void tls_describe_failure(const SSL *ssl, char *text, size_t size)
 	int reason = ERR_GET_LIB(last) == ERR_LIB_SSL ? ERR_GET_REASON(last) : 0;
 	const char *cause = tls_psk_is_enabled(ssl) ? secret_failure(reason) : NULL;
 
-	if (!cause && reason == SSL_R_CERTIFICATE_VERIFY_FAILED)
+	/* Only the contexts of peers have that flag. A client expects the name of its host. */
+	if (SSL_get_verify_result(ssl) == X509_V_ERR_HOSTNAME_MISMATCH &&
+	    (X509_VERIFY_PARAM_get_hostflags(SSL_CTX_get0_param(SSL_get_SSL_CTX(ssl))) &
+	     X509_CHECK_FLAG_NO_WILDCARDS))
+		snprintf(text, size, "remote certificate refused: it has none of tls-peer-names");
+	else if (!cause && reason == SSL_R_CERTIFICATE_VERIFY_FAILED)
 		snprintf(text, size, "remote certificate refused: %s",
 			 verify_failure(SSL_get_verify_result(ssl)));
 	else

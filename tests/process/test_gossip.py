@@ -45,6 +45,7 @@ def await_blocked(node, count):
 @pytest.mark.parametrize("settings, cause", [
     (["node-id=1"], "set cluster-secret"),
     (["node-id=1", "tls-cert-file=c", "tls-key-file=k", "tls-auth-clients=no"], "tls-ca-cert-file"),
+    (["node-id=1", "tls-cert-file=c", "tls-key-file=k", "tls-ca-cert-file=a"], "set tls-peer-names"),
     (["peers=127.0.0.1:1"], "requires a node-id"),
     ([*MEMBER, "appendonly=no"], "requires appendonly = yes"),
     ([*MEMBER, "cluster-secret-file=empty"], "not both"),

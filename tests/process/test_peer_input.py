@@ -55,7 +55,7 @@ def authority(tmp_path_factory):
 @pytest.fixture
 def certified(make_mesh, authority):
     """Two nodes that use certificates, and a function that connects to the first as a peer."""
-    mesh = make_mesh([1, 1], cluster_secret="", peer_backlog_size="8mb", colocate="none", **authority.settings())
+    mesh = make_mesh([1, 1], cluster_secret="", tls_peer_names="server", peer_backlog_size="8mb", colocate="none", **authority.settings())
 
     def dial(identity=authority.server, version=None):
         return authority.context(identity, version).wrap_socket(connect(mesh[0]), server_hostname="127.0.0.1")
@@ -198,7 +198,7 @@ def test_full_node_pauses_merging_and_resumes(make_mesh):
 
 
 def test_malformed_cuts_end_the_connection(make_mesh, authority):
-    node, = make_mesh([1], cluster_secret="", consistency="causal", colocate="none", **authority.settings())
+    node, = make_mesh([1], cluster_secret="", tls_peer_names="server", consistency="causal", colocate="none", **authority.settings())
     await_event("the node serves", lambda: not node.redis.info("persistence")["loading"])
     truncated_vector, unasked_answer, repeated_ask = (CUT, b"\0\1\7\3\0"), (CUT, b"\0\x7f"), (CUT_ASK, b"\0")
     for node_id, (kind, body) in enumerate((truncated_vector, unasked_answer, repeated_ask), 7):

@@ -143,17 +143,13 @@ def test_a_limit_on_open_files_for_the_primary_port(make_mesh):
     assert node.log().count("primary-port takes only") == 1
 
 
-def test_a_certificate_authority_that_clients_share(make_mesh, tmp_path):
-    authority = Authority(tmp_path)
-    node, peer = mesh = make_mesh([1, 1], start=False, cluster_secret="", **authority.settings())
-    node.settings["tls_port"] = free_port()
-    mesh.start()
+def test_a_secret_replaces_certificates(make_mesh, tmp_path):
+    node, peer = mesh = make_mesh([1, 1], cluster_secret="", tls_peer_names="server", **Authority(tmp_path).settings())
     write(mesh, KEYS)
-    assert "set cluster-secret to prevent that" in node.log()
     restart(node, cluster_secret=SECRET)
     await_event("a certificate is no longer enough", lambda: "TLS" in node.peer(2).get("last_error", ""), every=0.05)
     restart(peer, cluster_secret=SECRET)
-    assert len(mesh.await_converged()) == len(KEYS) and node.log().count("share a CA") == 1
+    assert len(mesh.await_converged()) == len(KEYS)
 
 
 def test_a_cluster_that_has_used_all_its_ids(make_mesh):

@@ -513,6 +513,24 @@ def test_bulkheadctl_with_a_tls_only_node(make_node, ca, tmp_path, monkeypatch):
 def test_peers_present_the_client_certificate(make_mesh, ca):
     cert, key = ca.issue("dialer", usage="clientAuth")
     a, b = make_mesh((1, 1), cluster_secret="", tls_client_cert_file=cert, tls_client_key_file=key,
-                     **ca.settings(ca.issue("listener", usage="serverAuth")))
+                     tls_peer_names="dialer listener", **ca.settings(ca.issue("listener", usage="serverAuth")))
     a.client().set("key", "value")
     harness.await_event("the write has arrived", lambda: b.client().get("key") == "value")
+
+
+@pytest.mark.parametrize("name, hosts", [("application", "DNS:application.example"), ("wildcard", "DNS:*.db.example")])
+@pytest.mark.parametrize("is_listener", [False, True], ids=["connects", "accepts"])
+def test_a_certificate_of_the_same_ca_admits_only_named_peers(make_mesh, ca, name, hosts, is_listener):
+    member, other = mesh = make_mesh((1, 1), start=False, cluster_secret="")
+    member.settings.update(ca.settings(ca.issue("member")), tls_peer_names="member one.db.example .nodes.example")
+    other.settings.update(ca.settings(ca.issue(name, hosts=hosts)), tls_peer_names="member")
+    (other if is_listener else member).settings["peers"] = ""
+    for node in mesh:
+        node.launch()
+    harness.await_event("it is refused", lambda: "it has none of tls-peer-names" in member.log())
+    assert member.cluster_status()["members"] == 1
+
+    other.stop()
+    other.settings.update(ca.settings(ca.issue("second", hosts="DNS:two.nodes.example")))
+    other.launch()
+    harness.await_event("a name in the domain is admitted", lambda: member.cluster_status()["members"] == 2)

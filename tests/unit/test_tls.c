@@ -53,7 +53,9 @@ static struct tls_config with_secret(const char *secret)
 
 static struct tls_config with_certificates(const struct credentials *credentials)
 {
-	return (struct tls_config){ .mode = TLS_MODE_PEER, .credentials = credentials };
+	return (struct tls_config){ .mode = TLS_MODE_PEER,
+				    .credentials = credentials,
+				    .peer_names = "a b" };
 }
 
 static void pair_open(struct pair *pair)
@@ -119,7 +121,11 @@ START_TEST(both_ends_name_the_cause_of_a_refusal)
 	expect_refusal(peer, with_certificates(&b), NULL, "unknown CA", "unknown CA");
 	b.file[CREDENTIAL_CA] = anonymous.file[CREDENTIAL_CA] = a.file[CREDENTIAL_CA];
 	expect_refusal(peer, with_certificates(&b), NULL, "refused: unknown CA", "our certificate");
-	expect_refusal(peer, peer, "b", "refused our certificate", "hostname mismatch");
+	struct tls_config strict = peer;
+	strict.peer_names = "b";
+	expect_refusal(strict, peer, NULL, "none of tls-peer-names", "refused our certificate");
+	expect_refusal(peer, strict, NULL, "refused our certificate", "none of tls-peer-names");
+	expect_refusal(peer, client, "b", "refused our certificate", "hostname mismatch");
 	expect_refusal(peer, client, "a", "sent no certificate", "requires a client certificate");
 	client.protocols = "TLSv1.2";
 	expect_refusal(peer, client, "a", "no TLS version", "no TLS version");

@@ -39,6 +39,7 @@ struct credential {
 struct credentials_options {
 	char key_passphrase[513], client_key_passphrase[513];
 	char secret[CREDENTIALS_SECRET_MAX + 1]; /* only in the bundle of the gossip process */
+	char peer_names[2001];
 	char protocols[64], ciphers[1024], ciphersuites[256];
 	bool asks_for_client_cert, requires_client_cert;
 	bool prefers_server_ciphers, resumes_sessions;

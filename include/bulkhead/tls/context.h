@@ -20,7 +20,7 @@ enum tls_mode {
 	TLS_MODE_SERVER, /* accepts; needs a certificate */
 	TLS_MODE_CLIENT, /* connects; a certificate is optional */
 	/* Accepts and connects, TLS 1.3 only, without resumption. Both ends authenticate: by
-	 * `secret` if it is set, otherwise by certificates. */
+	 * `secret` if it is set, otherwise by certificates that have one of `peer_names`. */
 	TLS_MODE_PEER,
 };
 
@@ -34,6 +34,7 @@ struct tls_config {
 	const struct credentials *credentials;
 	const char *key_passphrase, *client_key_passphrase;
 	const char *secret;     /* peers: the pre-shared key is derived from it; used with ECDHE */
+	const char *peer_names; /* peers without a secret: as in the setting tls-peer-names */
 	enum tls_verify verify; /* of the other end's certificate; peers always require it */
 	bool trusts_system_cas; /* clients without a CA; reads files during handshakes */
 

@@ -51,8 +51,12 @@ static const char *missing_setting(const struct settings *s)
 
 	if (is_used_by(ROLE_GOSSIP, s) && (!s->tls_cert_file[0] || !has_ca))
 		return "a node with a node-id must authenticate its peers: set cluster-secret, "
-		       "cluster-secret-file, or certificates (tls-cert-file, tls-key-file and "
-		       "tls-ca-cert-file)";
+		       "cluster-secret-file, or certificates (tls-cert-file, tls-key-file, "
+		       "tls-ca-cert-file and tls-peer-names)";
+	if (is_used_by(ROLE_GOSSIP, s) && !s->tls_peer_names[strspn(s->tls_peer_names, " \t")])
+		return "any certificate of the CA, also an application's, could join the cluster: "
+		       "set tls-peer-names to the names in the members' certificates, or set "
+		       "cluster-secret-file on all members";
 	if (!s->tls_cert_file[0] || !s->tls_key_file[0])
 		return "tls-cert-file and tls-key-file are required";
 	if (!s->tls_client_cert_file[0] != !s->tls_client_key_file[0])
@@ -87,6 +91,7 @@ static void fill_options(const struct settings *s, struct credentials_options *o
 	};
 	COPY(options->key_passphrase, s->tls_key_file_pass);
 	COPY(options->client_key_passphrase, s->tls_client_key_file_pass);
+	COPY(options->peer_names, s->tls_peer_names);
 	COPY(options->protocols, s->tls_protocols);
 	COPY(options->ciphers, s->tls_ciphers);
 	COPY(options->ciphersuites, s->tls_ciphersuites);
@@ -183,13 +188,6 @@ static int check(const struct supervisor *sup, int bundle, char *error)
 	return finish_check(&c, &info, error);
 }
 
-static void warn_about_shared_ca(const struct settings *s)
-{
-	if (is_used_by(ROLE_GOSSIP, s) && is_used_by(ROLE_PROXY, s))
-		log_warn("TLS: peers and clients share a CA, so a client certificate can join the "
-			 "cluster and bypass ACLs; set cluster-secret to prevent that");
-}
-
 static void replace(int *bundle, int next)
 {
 	if (*bundle >= 0)
@@ -230,7 +228,6 @@ void certificates_open(struct supervisor *sup, const char *dir)
 	else if (code != 0)
 		fatal(code == EX_CONFIG ? EX_CONFIG : EX_OSERR, "TLS: %s", error);
 	inherit_note(INHERITED_NAME, current);
-	warn_about_shared_ca(&sup->settings);
 }
 
 int certificates_bundle(void)
@@ -373,7 +370,6 @@ void certificates_commit(struct supervisor *sup)
 	}
 	if (current >= 0)
 		log_info("TLS: certificates reloaded");
-	warn_about_shared_ca(&sup->settings);
 }
 
 void certificates_discard(void)
