@@ -852,6 +852,7 @@ EXTRA_DIST += \
 	tests/process/test_manual.py \
 	tests/process/test_loans.py \
 	tests/process/test_message_order.py \
+	tests/process/test_durable_messages.py \
 	tests/process/test_member_down.py \
 	tests/process/test_min_replicas.py \
 	tests/process/test_monitoring.py \

@@ -1,8 +1,9 @@
 /* A command depends on its connection's earlier requests if
  *
  *   - one of them may be retried (CLIENT_FENCED),
- *   - it is a barrier, because the proxy answers it from what the shards have done, or
- *   - both may publish messages, on different shards.
+ *   - it is a barrier, because the proxy answers it from what the shards have done,
+ *   - both may publish messages, on different shards, or
+ *   - it writes or publishes, and with appendfsync always they write to other shards.
  *
  * It then joins the open group if it can, and waits for their replies otherwise. A group does not
  * help against a retry of a request outside it.
@@ -162,11 +163,29 @@ void pipeline_end_speculation(struct client *c)
 	c->speculation.is_active = c->speculation.has_failed = false;
 }
 
+/* Returns true if the command, or the transaction that it executes, may write or publish. */
+static bool has_effect(const struct client *c, const struct command *cmd)
+{
+	return command_is_logged(cmd->id == COMMAND_exec ? transaction_kind(c) : cmd) ||
+	       cmd->where == RUN_CHANNEL;
+}
+
+/* Each shard syncs its own WAL. So a message, or a push that serves a blocked client, could leave
+ * one shard while a power failure can still undo the connection's earlier write on another. */
+static bool may_overtake_sync(const struct client *c, const struct command *cmd, uint32_t argc,
+			      const struct arg *argv, uint64_t message_shards)
+{
+	if (c->syncing_shards == 0 || proxy.shard_count == 1 || !has_effect(c, cmd))
+		return false;
+	const uint64_t shards = sole_shard(cmd, argc, argv) | message_shards;
+	return shards != c->syncing_shards || __builtin_popcountll(shards) > 1;
+}
+
 /* Returns true if only a group or a wait keeps the command after c's requests in flight. */
 static bool depends_on_earlier(struct client *c, const struct command *cmd, uint32_t argc,
 			       const struct arg *argv, uint64_t message_shards)
 {
-	if (c->speculation.is_active)
+	if (c->speculation.is_active || may_overtake_sync(c, cmd, argc, argv, message_shards))
 		return true;
 	if ((cmd->flags & CMD_BLOCKING) && blocked_may_wait(cmd, argc, argv))
 		return !may_block_alone(c, cmd, argc, argv) ||
@@ -207,6 +226,11 @@ bool pipeline_admits(struct client *c, const struct command *cmd, uint32_t argc,
 
 void pipeline_note_sent(struct client *c, const struct command *cmd)
 {
+	const struct cluster_mode mode = cluster_mode(&proxy.settings);
+	/* In strong mode a commit covers all shards. EXEC has dropped its commands by now. */
+	if (mode.holds_replies && !mode.replies_need_majority &&
+	    (command_is_logged(cmd) || cmd->id == COMMAND_exec))
+		c->syncing_shards |= c->busy_shards & c->written_shards;
 	if (c->first && (cmd->traits & TRAIT_FINDS_SCRIPT))
 		c->flags |= CLIENT_NAMES_SCRIPT;
 	else if (cmd->id == COMMAND_script_flush)

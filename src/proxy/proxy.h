@@ -339,6 +339,7 @@ struct client {
 	uint64_t busy_shards;    /* shards that may have something of this connection in flight */
 	uint64_t written_shards; /* it may have written there since its last successful WAITAOF */
 	uint64_t message_shards; /* those of them on which it may publish messages */
+	uint64_t syncing_shards; /* appendfsync always: its writes there may not be durable yet */
 	uint64_t last_shards;    /* of its latest request; 0 when nothing is in flight */
 	bool is_last_ordered;    /* a sequence number covers that request: batch.h */
 	enum grouping grouping;

@@ -25,6 +25,7 @@
 enum state {
 	GOOD = 'g',
 	SYNCS_STALL = 's',
+	SYNCS_OF_PID_STALL = 'p', /* the process id follows, in decimal */
 	ALL_STALLS = 'a',
 	LONG_WRITES_STALL = 'l',
 	FULL = 'f',
@@ -38,6 +39,7 @@ static const volatile char *state;
 static char dir[PATH_MAX]; /* a copy: the process title overwrites the environment */
 static dev_t device;
 static bool is_paths_only;
+static long pid;
 
 __attribute__((constructor)) static void map_state(void)
 {
@@ -48,6 +50,7 @@ __attribute__((constructor)) static void map_state(void)
 		abort();
 	snprintf(dir, sizeof(dir), "%s", name);
 	device = st.st_dev;
+	pid = getpid();
 	is_paths_only = getenv("BULKHEAD_FAULTY_PATHS_ONLY") != NULL;
 	const int fd = (int)syscall(SYS_openat, AT_FDCWD, path, O_RDONLY);
 	const void *mapped = mmap(NULL, 1, PROT_READ, MAP_SHARED, fd, 0);
@@ -58,10 +61,16 @@ __attribute__((constructor)) static void map_state(void)
 	close(fd);
 }
 
+static bool stalls_syncs(void)
+{
+	return *state == SYNCS_STALL ||
+	       (*state == SYNCS_OF_PID_STALL && strtol((const char *)state + 1, NULL, 10) == pid);
+}
+
 /* Waits while the disk stalls. Returns true, with errno set, if the call fails. */
 static bool fails(enum access access)
 {
-	while (*state == ALL_STALLS || (*state == SYNCS_STALL && access == SYNC))
+	while (*state == ALL_STALLS || (access == SYNC && stalls_syncs()))
 		nanosleep(&(struct timespec){ .tv_nsec = 10000000 }, NULL);
 	if (*state == FULL && access == APPEND)
 		errno = ENOSPC;

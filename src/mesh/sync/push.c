@@ -448,6 +448,9 @@ static bool may_split(const struct batch *b, const struct reader *r)
 /* Returns false if the record at the cursor has to wait. */
 static bool take_next(struct batch *b, struct reader *r)
 {
+	/* A message of a cross-shard transaction can announce a write on another shard. */
+	if (r->head.kind == BACKLOG_PUBLISH && r->head.shards != 0 && awaits_fsync(r))
+		return false;
 	if (!is_delta(&r->head) || may_split(b, r)) {
 		if (send_pieces(b, r))
 			take(b, r);

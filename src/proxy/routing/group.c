@@ -159,6 +159,11 @@ void group_add(struct pending *p, uint32_t flags)
 	}
 	/* The connection's earlier messages are created before the group starts. */
 	group.shards |= head->shards | c->message_shards;
+	/* No shard releases its part of a shared commit until all have synced theirs, and with it
+	 * the connection's earlier writes. */
+	group.shards |= c->syncing_shards;
+	group.is_logged |=
+		c->syncing_shards != 0 && is_multi_shard(c->syncing_shards | head->shards);
 	group.usec += c->request_usec;
 	group.reply_bytes += c->reply_bytes;
 	group.bytes += again_argument_bytes(p);
