@@ -27,7 +27,7 @@ enum {
 struct target {
 	unsigned id;
 	char run_id[RUN_ID_SIZE];
-	unsigned led_partitions, can_hand_over;
+	unsigned led_partitions, can_hand_over, quorum;
 	bool is_done, was_warned;
 };
 
@@ -191,7 +191,8 @@ static int poll_member(struct operation *op, struct target *m, const char *ended
 
 	snprintf(m->run_id, sizeof(m->run_id), "%.*s", RUN_ID_SIZE - 1, op->answer);
 	m->led_partitions = (unsigned)strtoul(rest, &rest, 10);
-	m->can_hand_over = (unsigned)strtoul(rest, NULL, 10);
+	m->can_hand_over = (unsigned)strtoul(rest, &rest, 10);
+	m->quorum = (unsigned)strtoul(rest, NULL, 10);
 	if (strcmp(m->run_id, ended_run) != 0)
 		return 0;
 	snprintf(op->answer, sizeof(op->answer), "it has not restarted");
@@ -281,6 +282,11 @@ static int run_restart(struct operation *op, int argc, char **argv)
 		       await_health(op, op->member, "", first_wait_ms);
 	const uint64_t until_ms = clock_mono_ms() + PATIENCE_MS;
 
+	if (is_good && op->count > 1 && op->member[0].quorum >= op->count)
+		fprintf(stderr,
+			"warning: writes stop while each node restarts, because a primary needs "
+			"all %u members for its quorum; one more member would avoid that\n",
+			op->count);
 	for (unsigned i = 0; is_good && i < op->count; i++) /* while the operator can still stop */
 		await_successor(op, &op->member[i], until_ms);
 	for (struct target *m; is_good && (m = choose_next(op));)

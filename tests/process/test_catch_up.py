@@ -113,7 +113,7 @@ def test_a_restart_of_one_process_or_an_upgrade_is_no_start(make_mesh):
 
 @pytest.mark.parametrize("settings", [{"cluster_enabled": "yes"}, {"replication_factor": 2}], ids=["full", "factor"])
 def test_a_node_is_no_primary_until_it_has_caught_up(make_mesh, settings):
-    a, b = mesh = make_mesh([1, 1], consistency_wait=3600, **settings)
+    a, b = mesh = make_mesh([1, 1], consistency_wait=3600, failover_quorum=1, **settings)
     await_settled(mesh, 2)
     wire = connect(a)
     b.stop()

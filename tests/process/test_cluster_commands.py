@@ -94,6 +94,7 @@ def test_restart_warns_if_nobody_can_take_over(make_mesh):
     primary = await_primary(mesh)
     done = primary.ctl("cluster", "restart", "--timeout", "60", check=False)
     assert done.returncode == 0 and done.stderr.count(f"writes stop while node {primary.node_id} restarts") == 1
+    assert done.stderr.count("a primary needs all 2 members") == 1
 
 
 def test_priority_0_is_named_where_it_prevents_a_partitions_failover(make_mesh):

@@ -223,7 +223,7 @@ def grow(mesh, running):
 
 
 def test_clients_of_a_partition_that_moves_away(make_mesh, tmp_path):
-    a, b = mesh = make_mesh([2, 1], start=False, replication_factor=1)
+    a, b = mesh = make_mesh([2, 1], start=False, replication_factor=1, failover_quorum=1)
     grow(mesh, 1)
     tags = TAGS[::32]
     wire, tracker, subscriber = connect(a), connect(a, 3), connect(a)

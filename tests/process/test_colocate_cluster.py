@@ -219,7 +219,7 @@ def test_a_change_loses_no_write_to_keys_that_move(make_mesh, setting):
 
 @pytest.mark.parametrize("queue", ["queue:jobs", "jobs"], ids=["moves", "stays"])
 def test_no_node_succeeds_the_primary_that_has_the_old_rule(make_mesh, queue):
-    a, b = mesh = make_mesh([1, 2], writers="primary")
+    a, b = mesh = make_mesh([1, 2], writers="primary", failover_quorum=1)
     await_formed(mesh)
     serving_primary(mesh).redis.rpush(queue, 1, 2, 3)
     mesh.await_converged()

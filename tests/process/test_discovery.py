@@ -88,7 +88,7 @@ def test_replies_are_those_of_redis_sentinel(make):
     (replica,) = set(mesh) - {primary}
     (master,) = ask(replica, "SENTINEL", "MASTERS")
     assert master[:10] == ask(primary, "SENTINEL", "MASTER", NAME)[:10] and master[::2] == MASTER.split()
-    assert master[1:6:2] == [NAME, "127.0.0.1", str(primary.port)] and master[31:36:2] == ["1", "1", "1"]
+    assert master[1:6:2] == [NAME, "127.0.0.1", str(primary.port)] and master[31:36:2] == ["1", "1", "2"]
     (listed,) = ask(primary, "SENTINEL", "SLAVES", NAME)
     assert listed[::2] == REPLICA.split() and listed[1] == f"127.0.0.1:{replica.port}"
     (other,) = await_event("the other Sentinel is listed", lambda: ask(primary, "SENTINEL", "SENTINELS", NAME))

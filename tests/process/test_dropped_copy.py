@@ -72,7 +72,7 @@ def test_backups_of_a_strong_replica_fail_while_it_has_made_room(make_mesh, make
 
 
 def test_backups_fail_during_a_merge_in_place_which_ends_without_the_source(make_mesh, tmp_path):
-    mesh = make_archived(make_mesh, [1, 1], writers="primary", **{**family.TIGHT, "node_memory": "90mb"}).start()
+    mesh = make_archived(make_mesh, [1, 1], writers="primary", failover_quorum=1, **{**family.TIGHT, "node_memory": "90mb"}).start()
     serving_primary(mesh).redis.config_set("node-memory", "512mb")
     primary, (replica,) = family.fill(mesh)
     gossip = replica.pid("gossip")

@@ -216,7 +216,7 @@ def begin_slow_lock(node, link):
 
 
 def test_a_shutdown_waits_for_a_slow_script(make_mesh):
-    mesh = make_mesh([1, 1], writers="primary", shutdown_timeout=60, busy_reply_threshold=600000)
+    mesh = make_mesh([1, 1], writers="primary", failover_quorum=1, shutdown_timeout=60, busy_reply_threshold=600000)
     new = primary_of(mesh)
     old = next(node for node in mesh if node is not new)
     fail_over(new, "--to", old.node_id)  # so both are known to be ready
@@ -250,7 +250,7 @@ def test_a_script_that_outlasts_its_primary_is_undone(make_mesh):
 @pytest.mark.parametrize("options", [{}, {"appendfsync": "always"}, {"consistency": "causal"}], ids=str)
 def test_a_failover_keeps_a_transaction_whole(make_mesh, options):
     """The primary dies as soon as its peer has the first key."""
-    mesh = make_mesh([2, 2], writers="primary", **options)
+    mesh = make_mesh([2, 2], writers="primary", failover_quorum=1, **options)
     old = primary_of(mesh)
     new, = (node for node in mesh if node is not old)
     keys = [f"k{i}" for i in range(64)]
@@ -269,7 +269,7 @@ def test_a_failover_keeps_a_transaction_whole(make_mesh, options):
 @pytest.mark.parametrize("consistency, mode", [("eventual", "cut"), ("eventual", "silent"), ("causal", "silent")])
 def test_a_former_primarys_finished_jobs_do_not_reappear(make_mesh, consistency, mode):
     """Both of two nodes lead while they are apart. The unsent writes take many messages, and no client may pop between them."""
-    mesh = make_mesh([1, 1], relayed=True, writers="primary", consistency=consistency)
+    mesh = make_mesh([1, 1], relayed=True, writers="primary", failover_quorum=1, consistency=consistency)
     old = primary_of(mesh)
     new, = (node for node in mesh if node is not old)
     assert call(old, "SET", "n", 1) == "OK" and call(old, "WAIT", 1, 60000) == 1
@@ -316,6 +316,56 @@ def test_failover_and_quorum(make_mesh):
     assert await_event("it answers", lambda: try_call(old, "INCR", "n")) == "READONLY"
     old.ctl("cluster", "failover", "--force")
     assert call(old, "INCR", "n") == 102 + 10 * unsent
+
+
+@pytest.mark.parametrize("members", [2, 4])
+def test_neither_half_of_a_cluster_takes_writes(make_mesh, members):
+    mesh = make_mesh([1] * members, relayed=True, writers="primary")
+    primary_of(mesh)
+    mesh.partition(mesh[:members // 2], mesh[members // 2:])
+    for node in mesh:
+        await_event("health says why", lambda: f"hears {members // 2} of the {members // 2 + 1} members" in node._admin("health")[1], every=0.1)
+        assert await_event("it answers", lambda: try_call(node, "SET", "lock", 1, "NX")) == "READONLY"
+    mesh.heal()
+    assert call(primary_of(mesh), "SET", "lock", 1, "NX") == "OK"
+
+
+def test_a_cluster_of_two_through_its_life(make_mesh):
+    first, second = mesh = make_mesh([1, 1], start=False, writers="primary")
+
+    def await_increment(node, expected):
+        assert await_event("it takes a write", lambda: isinstance(n := try_call(node, "INCR", "n"), int) and n, every=0.05) == expected
+
+    def await_refusal(node):
+        await_event("it lacks the quorum", lambda: "hears 1 of the 2 members" in node._admin("health")[1], every=0.1)
+
+    first.settings["peers"] = ""
+    await_increment(first.start(), 1)
+    second.start()
+    assert primary_of(mesh) is first
+    await_increment(first, 2)
+    fail_over(first, "--to", 2)
+    await_increment(second, 3)
+
+    assert second.stop() == 0  # the handover leaves the other node with all writes
+    await_refusal(first)
+    first.ctl("cluster", "failover", "--force")
+    await_increment(first, 4)
+    second.start()
+    assert primary_of(mesh) is first
+
+    first.ctl("cluster", "leave")
+    assert first.stop() == 0
+    await_increment(second, 5)
+
+    first.lose_disk()
+    first.settings["peers"] = second.settings["peers"]
+    first.start()
+    assert primary_of(mesh) is second
+    first.crash()
+    await_refusal(second)
+    second.ctl("cluster", "forget", "1")
+    await_increment(second, 6)
 
 
 def test_clients_leave_a_primary_whose_gossip_hangs(make_mesh):

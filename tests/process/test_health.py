@@ -249,7 +249,7 @@ def test_a_peer_that_is_down_is_a_warning(make_mesh):
 
 
 def test_keys_without_a_node_are_an_error(make_mesh):
-    node, peer = make_mesh([1, 1], replication_factor=1)
+    node, peer = make_mesh([1, 1], replication_factor=1, failover_quorum=1)
 
     def is_divided():
         """Until they have met, each of the empty nodes owns and serves everything."""

@@ -65,7 +65,7 @@ class ThrottledRelay(SlowRelay):
 
 
 def test_a_primary_that_has_written_nothing_while_its_replica_loads(make_mesh):
-    mesh = make_mesh([1, 1], relayed=True, relay=ThrottledRelay, writers="primary")
+    mesh = make_mesh([1, 1], relayed=True, relay=ThrottledRelay, writers="primary", failover_quorum=1)
     old = primary_of(mesh)
     (new,) = set(mesh) - {old}
     old.redis.set("large", os.urandom(4 << 20))

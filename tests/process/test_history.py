@@ -58,11 +58,10 @@ class Failover:
     and allows no further failover."""
 
     def __init__(self, make_mesh, *before, shards=(2, 3), prepare=lambda node: None, **options):
-        quorum = {"failover_quorum": 1} if len(shards) > 2 else {}
-        self.mesh = make_mesh(shards, relayed=True, writers="primary", **quorum, **options)
+        self.mesh = make_mesh(shards, relayed=True, writers="primary", failover_quorum=1, **options)
         self.old = primary_of(self.mesh)
         rest = [node for node in self.mesh if node is not self.old]
-        patient = rest if quorum else []
+        patient = rest if len(shards) > 2 else []
         allow_failover(patient, False)
         prepare(self.old)
         run(self.old, ("SET", "first", 1), *before)
@@ -851,7 +850,7 @@ def send_one_part(mesh, primary, replica, near, far):
 
 def tear(make_mesh, before=lambda primary: None):
     """Returns a replica that has restarted with half of an MSET, its stopped primary, and the keys."""
-    mesh = make_mesh([2, 2], relayed=True, writers="primary", appendfsync="always", consistency_wait=1, worker_stall_ms=600000)
+    mesh = make_mesh([2, 2], relayed=True, writers="primary", failover_quorum=1, appendfsync="always", consistency_wait=1, worker_stall_ms=600000)
     primary = primary_of(mesh)
     replica, = (node for node in mesh if node is not primary)
     near, far = primary.keys_on(0, 1)[0], primary.keys_on(1, 1)[0]
@@ -878,7 +877,7 @@ def test_a_torn_replica_hides_the_part_and_does_not_lead_after_a_restart(make_me
 
 def test_a_power_failure_leaves_a_replica_no_part(make_mesh):
     """Each of its shards keeps another amount of the WAL that was not synced."""
-    mesh = make_mesh([4, 4], start=False, writers="primary", consistency_wait=1)
+    mesh = make_mesh([4, 4], start=False, writers="primary", failover_quorum=1, consistency_wait=1)
     disks = {node: Disk(node.directory, seeded(), keeps=0.9) for node in mesh}
     for node in mesh:
         node.environment = disks[node].environment
@@ -931,7 +930,7 @@ def test_a_long_list_of_unsent_transactions_is_not_merged_in_parts(make_mesh):
 def test_a_failure_during_the_merge_leaves_no_part(make_mesh, fault_programs, point, options, victim):
     """The workers stop at that point. The former primary then becomes unreachable, so no later merge can hide a part."""
     keys = [f"k{i}" for i in range(8)]  # on all shards
-    mesh = make_mesh([2, 2], start=False, relayed=True, writers="primary", consistency_wait=1, worker_frozen_ms=0, **options)
+    mesh = make_mesh([2, 2], start=False, relayed=True, writers="primary", failover_quorum=1, consistency_wait=1, worker_frozen_ms=0, **options)
     disks = {node: Disk(node.directory, seeded()) for node in mesh}
     for node in mesh:
         node.programs = fault_programs

@@ -17,7 +17,7 @@ from test_failover import primary_of, try_call
 MIB = 1 << 20
 LIMIT, ELEMENT = 80 * MIB, 40 * MIB
 ROOMY = {"node_memory": "1gb", "maxmemory": 0, "peer_backlog_size": "1mb", "cluster_audit_interval": 0, "enable_debug_command": "yes"}
-MODES = {"eventual": {"writers": "any"}, "primary": {"writers": "primary"},
+MODES = {"eventual": {"writers": "any"}, "primary": {"writers": "primary", "failover_quorum": 1},
          "causal": {"writers": "any", "consistency": "causal"}, "strong": {"consistency": "strong"}}
 # The command that stores E under the name N.
 WRITES = {"list": "RPUSH q E", "hash": "HSET q N E", "set": "SADD q E", "zset": "ZADD q 1 E", "stream": "XADD q * N E", "string": "SET q E"}

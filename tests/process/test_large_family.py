@@ -83,7 +83,7 @@ def test_a_large_write_reaches_an_older_release(make_mesh, older):
 @pytest.mark.parametrize("settings", [{"writers": "primary"}, {"writers": "any", "consistency": "causal"},
                                       *long_or_short([{"writers": "any"}], [])], ids=lambda s: "-".join(s.values()))
 def test_a_replica_without_room_for_a_second_copy_catches_up(make_mesh, settings):
-    mesh = make_mesh([1, 1], maxmemory_policy="allkeys-lru", **TIGHT, **settings)
+    mesh = make_mesh([1, 1], maxmemory_policy="allkeys-lru", failover_quorum=1, **TIGHT, **settings)
     writer, (replica,) = fill(mesh)
     assert replica.stop() == 0
     for _ in range(JOBS // 50):
@@ -131,7 +131,7 @@ def await_same_data(mesh):
 
 @pytest.mark.parametrize("settings", [{"writers": "primary"}, {"writers": "any", "consistency": "causal"}], ids=lambda s: "-".join(s.values()))
 def test_a_replica_without_room_for_a_second_string_catches_up(make_mesh, settings):
-    mesh = make_mesh([1, 1], maxmemory_policy="allkeys-lru", **TIGHT, **settings)
+    mesh = make_mesh([1, 1], maxmemory_policy="allkeys-lru", failover_quorum=1, **TIGHT, **settings)
     writer = serving_primary(mesh) if settings["writers"] == "primary" else mesh[0]
     replica = mesh[1 - mesh.index(writer)]
     write_bitmap(writer, "a", wait=1)
@@ -227,7 +227,7 @@ def test_comparing_a_sorted_set_costs_what_differs(make_mesh):
 
 @pytest.mark.parametrize("nodes", long_or_short([2, 3], [3]))
 def test_a_shutdown_waits_for_the_state_sync(make_mesh, nodes):
-    primary, replicas = fill(make_mesh([1] * nodes, writers="primary", shutdown_timeout=50, **{**TIGHT, "node_memory": "256mb"}))
+    primary, replicas = fill(make_mesh([1] * nodes, writers="primary", failover_quorum=nodes - 1, shutdown_timeout=50, **{**TIGHT, "node_memory": "256mb"}))
     push_beyond_the_backlog(primary)
     assert primary.stop() == 0
     await_length(replicas, JOBS + 1)
@@ -275,7 +275,7 @@ def test_a_state_sync_extends_the_shutdown_timeout(make_mesh, delta_bytes):
 
 
 def test_a_pause_degrades_health_on_both_nodes(make_mesh):
-    mesh = make_mesh([1, 1], writers="primary", **TIGHT)
+    mesh = make_mesh([1, 1], writers="primary", failover_quorum=1, **TIGHT)
     primary, (replica,) = fill(mesh)
     assert replica.stop() == 0
     primary.redis.config_set("node-memory", "512mb")
@@ -294,7 +294,7 @@ def test_a_pause_degrades_health_on_both_nodes(make_mesh):
 
 @pytest.mark.parametrize("has_diverged", long_or_short([False, True], [False]))
 def test_a_primary_returns_with_writes_that_it_had_not_sent(make_mesh, has_diverged):
-    mesh = make_mesh([1, 1], relayed=True, writers="primary", **TIGHT)
+    mesh = make_mesh([1, 1], relayed=True, writers="primary", failover_quorum=1, **TIGHT)
     old, (new,) = fill(mesh)
     mesh.partition([old], [new])
     old.redis.rpush(QUEUE, "unsent")
@@ -312,7 +312,7 @@ def test_a_primary_returns_with_writes_that_it_had_not_sent(make_mesh, has_diver
 
 
 def test_a_job_that_both_primaries_took_needs_no_copy_of_the_queue(make_mesh):
-    mesh = make_mesh([1, 1], relayed=True, writers="primary", **TIGHT)
+    mesh = make_mesh([1, 1], relayed=True, writers="primary", failover_quorum=1, **TIGHT)
     old, (new,) = fill(mesh)
     mesh.partition([old], [new])
     for _ in range(3):

@@ -12,7 +12,8 @@ from test_strong_replies import lines, send, serving_primary, stale
 
 MIB = 1 << 20
 LATER_MS = 4102444800000
-MODES = {"any": {"writers": "any"}, "primary": {"writers": "primary"}, "causal": {"consistency": "causal"}, "strong": {"consistency": "strong"}}
+MODES = {"any": {"writers": "any"}, "primary": {"writers": "primary", "failover_quorum": 1},
+         "causal": {"consistency": "causal"}, "strong": {"consistency": "strong"}}
 
 
 def start(make_mesh, mode, **options):

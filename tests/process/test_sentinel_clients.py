@@ -174,7 +174,7 @@ class Throttle:
 
 
 def test_a_primary_without_a_current_replica_is_degraded(make_mesh):
-    mesh = make_mesh([1, 1], relayed=True, peer_backlog_size="1mb", **PATIENT)
+    mesh = make_mesh([1, 1], relayed=True, peer_backlog_size="1mb", failover_quorum=1, **PATIENT)
     primary = await_event("there is a primary", lambda: next((n for n in mesh if replication(n)["connected_slaves"]), None), every=0.02)
     (replica,) = set(mesh) - {primary}
     replica.crash()

@@ -147,7 +147,7 @@ def test_a_definition_is_kept_until_its_file_is_durable(make_mesh):
 
 @pytest.mark.parametrize("nodes", [2, 4])
 def test_two_primaries_in_cluster_mode_save_what_loses(make_mesh, nodes):
-    mesh = make_mesh([1] * nodes, relayed=True, writers="primary", cluster_enabled="yes")
+    mesh = make_mesh([1] * nodes, relayed=True, writers="primary", failover_quorum=nodes // 2, cluster_enabled="yes")
     await_spread(mesh)
     sides = mesh[:nodes // 2], mesh[nodes // 2:]
     a, b = sides[0][0], sides[1][0]

@@ -197,6 +197,7 @@ static struct mesh_options options_of(const struct node *n)
 	options.node_memory = n->memory_bytes;
 	options.audit_interval_ms = sim.audit_interval_ms;
 	options.writers = primaries.writers[n->index];
+	options.failover_quorum = primaries.quorum;
 	options.down_after_ms = primaries.down_after_ms[n->index];
 	options.preferences = primaries.preferences[n->index];
 	for (unsigned i = 0; i < LISTED_MAX; i++) {

@@ -15,7 +15,8 @@ struct fence {
 /* Cleared by sim_init(). */
 struct primaries {
 	bool is_checked, is_cluster;
-	bool may_idle; /* the nodes report no clients */
+	bool may_idle;   /* the nodes report no clients */
+	unsigned quorum; /* failover-quorum */
 	enum mesh_writers writers[NODES_MAX];
 	uint64_t down_after_ms[NODES_MAX];
 	struct mesh_preferences preferences[NODES_MAX];

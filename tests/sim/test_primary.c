@@ -472,6 +472,7 @@ static void return_with_many_late_writes(void)
 		causal_enable(true);
 		sim.pending_bytes = 2048;
 		primary_enable(false);
+		primaries.quorum = 1;
 		sim_start();
 		sim_run(4 * SECOND);
 		make_primary(a);
@@ -654,6 +655,9 @@ static void forget_a_handover(void)
 {
 	start_with_a(4);
 	struct node *d = &sim.node[3];
+	primaries.quorum = 2;
+	EACH_NODE (n)
+		node_configure(n);
 	network_cut(d, b);
 	network_cut(d, c);
 	network_cut(d, a);
@@ -904,6 +908,7 @@ static void run_seed(uint64_t seed)
 	else if (seed % 3 == 0 && sim.nodes > 2)
 		sim.factor = 2;
 	primary_enable(one_in(2));
+	primaries.quorum = sim.nodes % 2 == 0 && seed % 3 != 0 ? sim.nodes / 2 : 0;
 	sim_start();
 	sim_run(2 * SECOND);
 	for (unsigned burst = 0; burst < BURSTS; burst++) {

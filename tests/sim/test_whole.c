@@ -24,6 +24,7 @@ static void start_with_pieces(unsigned nodes, uint64_t backlog_bytes, uint64_t p
 		n->backlog_bytes = backlog_bytes != 0 ? backlog_bytes : n->backlog_bytes;
 	}
 	primary_enable(false);
+	primaries.quorum = (nodes + 1) / 2; /* the survivor of two takes over */
 	sim.consistency_wait_ms = 5000;
 	sim_start();
 	sim_run(4 * SECOND);

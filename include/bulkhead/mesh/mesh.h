@@ -136,7 +136,7 @@ struct mesh_options {
 	bool evicts_by_access; /* maxmemory-policy is LRU or LFU */
 	uint64_t consistency_wait_ms;
 	enum mesh_writers writers;
-	unsigned failover_quorum; /* 0: half of the members, rounded up */
+	unsigned failover_quorum; /* 0: a majority of the members */
 	unsigned factor_max;      /* replication-factor-max */
 	uint64_t hot_rate;        /* hot-partition-rate */
 	uint64_t node_memory;     /* 0: no limit */

@@ -23,7 +23,7 @@ enum { RESIGN_US = 1000 * 1000 }; /* without the quorum */
 unsigned quorum_size(const struct mesh *m)
 {
 	unsigned members = members_count(m), setting = m->primary.quorum_setting;
-	return (unsigned)max_u64(setting != 0 ? min_u64(setting, members) : (members + 1) / 2, 1);
+	return (unsigned)max_u64(setting != 0 ? min_u64(setting, members) : members / 2 + 1, 1);
 }
 
 bool quorum_is_informed_by(const struct mesh *m, const struct peer_link *l)

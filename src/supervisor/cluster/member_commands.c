@@ -202,10 +202,12 @@ static void run_reserve(struct admin_client *client, const char *token)
 	reservation.until_ms = clock_mono_ms() + RESERVATION_MS;
 	if (!require_health(client, &view))
 		return;
-	admin_out(client, "%.*s %u %u\n", (int)sizeof(page->run_id), page->run_id,
-		  view.status.mesh.primary.own.partitions,
-		  view.status.mesh.primary.can_hand_over &&
-			  health_count_barred(client->sup, true) == 0);
+	const struct mesh_status *mesh = &view.status.mesh;
+
+	admin_out(client, "%.*s %u %u %u\n", (int)sizeof(page->run_id), page->run_id,
+		  mesh->primary.own.partitions,
+		  mesh->primary.can_hand_over && health_count_barred(client->sup, true) == 0,
+		  mesh->primary.quorum);
 	admin_end(client, 0);
 }
 

@@ -535,7 +535,7 @@ static void check_history(const struct gossip_status *status, struct health *h)
 		    status->mesh.revived_id);
 }
 
-/* The default quorum of an even number of members allows this, and so does a forced failover. */
+/* A failover-quorum below the majority allows this, and so does a forced failover. */
 static void check_majority(const struct mesh_status *mesh, struct health *h)
 {
 	const struct mesh_primary_status *primary = &mesh->primary;
