@@ -242,9 +242,9 @@ def test_a_write_meanwhile_is_sent_too(node, peer, name):
     wire(*first)
     before = content(wire, "k")[1]
     with Target() as target:
-        wire.send(*migrate(target, "k"))
+        wire.send(*migrate(target, "k", options=["REPLACE"]))
         restore = target.await_restore()
-        assert len(restore) == 4 and value_of(peer, restore) == before
+        assert value_of(peer, restore) == before
         other(*change)
         after = content(other, "k")[1]
         target.say("+OK")
@@ -256,12 +256,27 @@ def test_a_write_meanwhile_is_sent_too(node, peer, name):
     assert other("EXISTS", "k") == 0
 
 
+@pytest.mark.parametrize("change", [["APPEND", "k", "w"], ["DEL", "k"]], ids=["written", "deleted"])
+def test_without_replace_the_target_is_written_once(node, change):
+    """A client of the target may have changed the first copy."""
+    wire, other = node.wire(), node.wire()
+    wire("MSET", "k", "v", "unchanged", "v")
+    with Target() as target:
+        wire.send(*migrate(target, "k", "unchanged", timeout=10000))
+        assert len(target.await_restore()) == len(target.next()) == 4
+        other(*change)
+        target.say("+OK")
+        target.say("+OK")
+        assert wire.read().args[0].startswith("ERR a key changed during the migration")
+    assert other("MGET", "k", "unchanged") == [b"vw" if change[0] == "APPEND" else None, None]
+
+
 def test_other_changes_meanwhile(node):
     """An expiry is sent, a key that is gone is removed there, and reads change nothing."""
     wire, other = node.wire(), node.wire()
     wire("MSET", "k", "v", "k2", "v")
     with Target() as target:
-        wire.send(*migrate(target, "k"))
+        wire.send(*migrate(target, "k", options=["REPLACE"]))
         assert target.await_restore()[2] == b"0"
         other("PEXPIRE", "k", 10**9)
         target.say("+OK")
@@ -318,7 +333,7 @@ def test_no_count_is_lost(node, start, target_kind):
     with Counters(node, keys, 4) as counters:
         for db in range(16):
             await_event("they count", lambda: wire("EXISTS", *keys) == len(keys))
-            assert wire(*migrate(target, *keys, db=db)) == "OK"
+            assert wire(*migrate(target, *keys, db=db, options=["REPLACE"])) == "OK"
     sums = [int(n or 0) for n in wire("MGET", *keys)]
     for db in range(16):
         there("SELECT", db)

@@ -7,10 +7,11 @@
  *     └───────────────────────────────────┘ changed since LOOK
  *
  * Nobody's writes are held up meanwhile, and none is lost: a key that has been changed since it was
- * looked at is not removed but sent again, or removed there if it is gone here. One that is changed
- * all the time would never get away, so from some round on writes are paused, as by CLIENT PAUSE,
- * for about as long as a round takes. Of two MIGRATEs with the same key the second waits for the
- * first, by a claim that is kept by the key's shard.
+ * looked at is not removed. With REPLACE it is sent again, or removed there if it is gone here.
+ * Without REPLACE the command fails instead, because a client may have written to the first copy on
+ * the other server. A key that is changed all the time would never get away, so from some round on
+ * writes are paused, as by CLIENT PAUSE, for about as long as a round takes. Of two MIGRATEs with
+ * the same key the second waits for the first, by a claim that is kept by the key's shard.
  *
  * If the client leaves, its keys move all the same, but only while they do move: few MIGRATEs run
  * at a time, and nobody is there any more who could give up a server that stands still.
@@ -45,6 +46,9 @@
 #define BROKEN "IOERR error or timeout reading to target instance"
 #define CUT_SHORT "ERR internal error: no result for some keys"
 #define GIVEN_UP "ERR the client has disconnected" /* read by nobody */
+#define CHANGED \
+	"ERR a key changed during the migration, and the target has its earlier value: " \
+	"use REPLACE to move keys that are being written"
 #define RESTLESS "TRYAGAIN the keys keep changing during the migration: they may be on both servers"
 
 enum {
@@ -419,11 +423,15 @@ static void removed(struct migration *m)
 	uint32_t before = m->count;
 	sift(m, &m->answer, is_left);
 	proxy_stats()->migrated_keys += before - m->count;
-	proxy_stats()->migrated_again += m->count;
 	if (m->count == 0) {
 		end(m, "OK");
 		return;
 	}
+	if (!m->replaces) {
+		fail(m, CHANGED);
+		return;
+	}
+	proxy_stats()->migrated_again += m->count;
 	if (m->round < FREE_ROUNDS && proxy.mono_ms - m->round_ms > m->usual_ms)
 		m->usual_ms = proxy.mono_ms - m->round_ms;
 	m->round++;
