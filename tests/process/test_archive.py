@@ -196,6 +196,21 @@ def test_another_history(make_cluster, archive, place):
     assert "history 2 has no restore point" in restore(place, "unused", "--history", "2", "--to-time", str(early), code=65)
 
 
+def test_a_server_that_started_empty_hides_no_data(make_cluster, archive, place):
+    """The replacement of a lost machine has started, and taken a write, before anyone could restore it."""
+    for key in "old", "new":
+        cluster = make_cluster(shards=2, **archived(place))
+        cluster.client().set(key, 1)
+        await_archived(cluster)
+        during = now_ms()
+        await_archived(cluster)
+        stop_archived(cluster)
+    assert "history 2 was begun at" in restore(place, "unused", code=65)
+    assert archive.start_from(place, "--history", "1").client().keys() == ["old"]
+    assert archive.start_from(place, "--history", "2").client().keys() == ["new"]
+    assert archive.start_from(place, "--to-time", str(during)).client().keys() == ["new"]
+
+
 @pytest.mark.parametrize("shares_frames, length", [(False, 200000), (True, 200000), (True, 1)])
 def test_a_history_that_ends_where_no_frame_does(make_cluster, place, shares_frames, length):
     """Of shard 0 it has only a checkpoint, whose cut is in the middle of a frame of this log, or behind its end. It

@@ -9,6 +9,7 @@
  *   notes.c      what the server's directory remembers of the archive
  *   probe.c      trying the archive for bulkheadd --check
  *   restore.c    the way back: a server's directory from an archive
+ *   ancestry.c   whether the latest history hides the data of an earlier one
  *   download.c   fetching its files; progress.c what an interrupted restore has fetched
  *   cut.c        how much of the logs counts there
  *
@@ -22,6 +23,7 @@
 #include "bulkhead/ipc/archive.h"
 #include "bulkhead/log/checkpoint.h"
 #include "bulkhead/log/escrow.h"
+#include "bulkhead/log/frame.h"
 #include "manifest.h"
 #include "object.h"
 #include "place.h"
@@ -209,6 +211,9 @@ struct restored {
 	bool is_of_member;  /* one of those frames says so */
 };
 
+/* Returns the time of the frame's latest write, or 0. Sets *ret_has_membership if the frame says
+ * that the log is a member's. */
+uint64_t restore_inspect_frame(const struct wal_view *frame, bool *ret_has_membership);
 /* Sets the limits so that operations over several shards are whole, and nothing is newer than the
  * time. `n` shards. */
 void restore_cut(struct restored *logs, unsigned n, uint64_t time_ms);

@@ -42,9 +42,9 @@ static void warn_of_clock(const struct restored *log, uint64_t ms)
 			 log->shard);
 }
 
-/* Returns the time of the frame's latest write. A merge keeps the stamps of a peer's writes, so
- * they are in no order, and a state shows its removals only in its vector. */
-static uint64_t inspect_frame(const struct wal_view *frame, bool *ret_has_membership)
+/* A merge keeps the stamps of a peer's writes, so they are in no order, and a state shows its
+ * removals only in its vector. */
+uint64_t restore_inspect_frame(const struct wal_view *frame, bool *ret_has_membership)
 {
 	uint64_t latest = 0;
 	struct effect e;
@@ -88,7 +88,7 @@ static void survey(struct restored *log, uint64_t time_ms, struct wal_found *fou
 	wal_reader_init(&r, &wal_disk, &file, log->base, log->limit);
 	while (log->base < log->limit && (next = wal_read_next(&r, &v)) == WAL_FRAME) {
 		bool has_membership = false;
-		const uint64_t frame_ms = inspect_frame(&v, &has_membership);
+		const uint64_t frame_ms = restore_inspect_frame(&v, &has_membership);
 
 		if (frame_ms > time_ms) {
 			warn_of_clock(log, frame_ms);

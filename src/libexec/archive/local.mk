@@ -4,6 +4,8 @@ noinst_LIBRARIES += src/libexec/archive/libarchiver.a
 ARCHIVER_LIBS = src/libexec/archive/libarchiver.a src/mesh/libmesh.a $(LOG_LIBS) $(TLS_LIBS) \
 	$(CURL_LIBS) $(JANSSON_LIBS) $(ZSTD_LIBS) -lpthread
 src_libexec_archive_libarchiver_a_SOURCES = \
+	src/libexec/archive/ancestry.c \
+	src/libexec/archive/ancestry.h \
 	src/libexec/archive/archive-local.h \
 	src/libexec/archive/archiver.c \
 	src/libexec/archive/aws_credentials.c \

@@ -15,6 +15,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "ancestry.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/admin.h"
@@ -123,6 +124,24 @@ static void warn_of_newer(const struct manifest *m, const struct history *chosen
 			 m->histories);
 }
 
+/* verify-backup only warns, because it tests the backup of the server that is running now. */
+static void refuse_empty_start(const struct download *j, const struct manifest *m)
+{
+	const struct history *hidden = ancestry_find_hidden(j->request, m, j->history);
+	char why[256], begun[32], end[32];
+
+	if (!hidden)
+		return;
+	snprintf(why, sizeof(why),
+		 "history %td was begun at %s by a server without data, so it lacks what history "
+		 "%td had until %s; choose one with --history N",
+		 j->history - m->history + 1, show_time(j->history->begun_ms, begun),
+		 hidden - m->history + 1, show_time(end_of(hidden), end));
+	if (!j->request->is_trial)
+		fatal(EX_DATAERR, "%s", why);
+	log_warn("%s", why);
+}
+
 static void choose(struct download *j, const struct manifest *m)
 {
 	uint64_t history = j->request->history, time_ms = j->request->time_ms;
@@ -143,6 +162,8 @@ static void choose(struct download *j, const struct manifest *m)
 		warn_of_newer(m, j->history);
 	if (time_ms != UINT64_MAX && j->request->earliest_ms > end_of(j->history))
 		ends_earlier(m, j->history, time_ms);
+	if (history == 0)
+		refuse_empty_start(j, m);
 	if (time_ms != UINT64_MAX && time_ms > j->history->reached_ms)
 		log_warn("the archive ends within the second %s, so writes of that second may be "
 			 "missing",
