@@ -273,6 +273,18 @@ def test_bytes_pass_unchanged(start_shadow, peer, node):
     assert "no longer mirrored" in shadow.errors
 
 
+@pytest.mark.parametrize("open_one, is_refused", [("--primary", True), ("--secondary", True), ("neither", False)])
+def test_a_public_address_needs_protected_servers(start, open_one, is_refused):
+    """The relay gets the port of a server, so it cannot listen even if the servers pass."""
+    ports = {"--primary": start("redis", requirepass="secret").port, "--secondary": start("redis", protected_mode="no").port}
+    if is_refused:
+        ports[open_one] = start("one_shard").port
+    done = subprocess.run([*COMMAND, "--listen", f"0.0.0.0:{ports['--primary']}",
+                           *(f"{name}={port}" for name, port in ports.items())],
+                          capture_output=True, text=True, timeout=60, check=False)
+    assert (done.returncode, "asks for no password" in done.stderr) == ((77, True) if is_refused else (75, False)), done
+
+
 def test_bad_options(peer):
     free, there = str(harness.free_port()), str(peer.port)
     for listen, primary, secondary, code, text in (

@@ -2,7 +2,13 @@
 #ifndef BULKHEAD_BASE_NET_H
 #define BULKHEAD_BASE_NET_H
 
+#include <stdbool.h>
 #include <stddef.h>
+
+struct sockaddr;
+
+/* Returns true for an IPv4 or IPv6 address that protected mode takes for this machine. */
+bool net_is_loopback(const struct sockaddr *address);
 
 /*
  * Connects to a host, by name or address, and a port. `timeout_ms` is for each of its addresses;

@@ -14,8 +14,12 @@
 #include <string.h>
 #include <sys/resource.h>
 #include <sysexits.h>
+#include <unistd.h>
 
+#include "bulkhead/base/net.h"
 #include "bulkhead/base/num.h"
+#include "client.h"
+#include "shadow/compare.h"
 #include "shadow/keys.h"
 #include "shadow/mirror.h"
 #include "shadow/relay.h"
@@ -23,6 +27,7 @@
 #include "usage.h"
 
 enum { BUFFER_DEFAULT = 64 << 20, BUFFER_MIN = 64 << 10, OPEN_FILES_MAX = 1 << 20 };
+enum { ANSWER_MS = 10000 };
 
 static const char usage[] =
 	"usage: bulkheadctl shadow --listen ADDRESS --primary ADDRESS --secondary ADDRESS\n"
@@ -40,7 +45,7 @@ static const char usage[] =
 	"  SIGUSR1 prints the report. Ctrl-C closes the clients, waits for the secondary, prints\n"
 	"  the report and exits; a second Ctrl-C does not wait.\n"
 	"  Exit codes: 0 no differences; 1 differences; 69 primary unreachable;\n"
-	"  75 cannot listen.\n";
+	"  75 cannot listen; 77 the listening address would defeat protected mode.\n";
 
 static struct {
 	struct address listen_at, primary, secondary;
@@ -99,16 +104,52 @@ static bool is_same(const struct address *a, const struct address *b)
 	return a->len == b->len && memcmp(&a->socket, &b->socket, a->len) == 0;
 }
 
+/* The servers see the relay's address instead of the client's, so protected mode cannot keep other
+ * machines out. A relay that those can reach therefore needs a server that asks for a password, or
+ * that has protected mode turned off. Closes the connection. */
+static void require_protection(int fd, const struct address *server)
+{
+	static struct losses losses;
+	const struct sockaddr *listener = (const void *)&shadow.listen_at.socket;
+	char mode[8];
+
+	if (listener->sa_family == AF_UNIX || net_is_loopback(listener)) {
+		close(fd);
+		return;
+	}
+	struct client *c = client_adopt(fd, &losses);
+
+	c->timeout_ms = ANSWER_MS;
+	const struct buf *answer = client_call(c, "PING");
+	const bool has_password = answer && reply_has_code(answer->data, answer->len, "NOAUTH");
+
+	if (!has_password &&
+	    strcmp(client_setting(c, "protected-mode", mode, sizeof(mode)), "no") != 0) {
+		fprintf(stderr,
+			"bulkheadctl shadow: %s asks for no password, so listening on %s would "
+			"let other machines past its protected mode; set a password, or listen on "
+			"127.0.0.1\n",
+			server->text, shadow.listen_at.text);
+		exit(EX_NOPERM);
+	}
+	client_close(c);
+}
+
 static void check_servers(void)
 {
 	char error[ADDRESS_ERROR_MAX];
+	int fd = address_connect(&shadow.primary, error);
 
-	if (!address_probe(&shadow.primary, error)) {
+	if (fd < 0) {
 		fprintf(stderr, "bulkheadctl shadow: primary %s\n", error);
 		exit(EX_UNAVAILABLE);
 	}
-	if (!address_probe(&shadow.secondary, error))
+	require_protection(fd, &shadow.primary);
+	fd = address_connect(&shadow.secondary, error);
+	if (fd < 0)
 		report_notice("secondary %s; nothing is mirrored until it is reachable", error);
+	else
+		require_protection(fd, &shadow.secondary);
 	if (is_same(&shadow.primary, &shadow.secondary) ||
 	    is_same(&shadow.listen_at, &shadow.secondary))
 		die_usage("the secondary must be another server: every write would be repeated",

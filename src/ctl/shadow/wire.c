@@ -66,7 +66,7 @@ bool address_resolve(struct address *a, const char *text, char error[ADDRESS_ERR
 	return true;
 }
 
-bool address_probe(struct address *a, char error[ADDRESS_ERROR_MAX])
+int address_connect(struct address *a, char error[ADDRESS_ERROR_MAX])
 {
 	bool is_local = a->socket.ss_family == AF_UNIX;
 	const char *host = a->text[0] == ':' ? "127.0.0.1" : "127.0.0.1:";
@@ -77,16 +77,13 @@ bool address_probe(struct address *a, char error[ADDRESS_ERROR_MAX])
 		host = "";
 	snprintf(text, sizeof(text), "%s%s", host, a->text);
 	fd = client_connect(text, error, ADDRESS_ERROR_MAX);
-	if (fd < 0)
-		return false;
-	if (!is_local) {
+	if (fd >= 0 && !is_local) {
 		socklen_t len = sizeof(a->socket);
 
 		if (getpeername(fd, (struct sockaddr *)&a->socket, &len) == 0)
 			a->len = len;
 	}
-	close(fd);
-	return true;
+	return fd;
 }
 
 /* ---- sockets -------------------------------------------------------------------------------- */

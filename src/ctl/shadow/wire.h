@@ -1,4 +1,4 @@
-/* Non-blocking sockets with an output buffer. Only address_resolve() and address_probe() block. */
+/* Non-blocking sockets with an output buffer. Only address_resolve() and address_connect() block. */
 #ifndef BULKHEAD_CTL_SHADOW_WIRE_H
 #define BULKHEAD_CTL_SHADOW_WIRE_H
 
@@ -18,8 +18,9 @@ struct address {
 
 /* "HOST:PORT", "[ADDRESS]:PORT", "/PATH", or "PORT" on loopback. A redis:// prefix is allowed. */
 bool address_resolve(struct address *a, const char *text, char error[ADDRESS_ERROR_MAX]);
-/* Connects once. If the host has several addresses, `a` becomes the one that accepted. */
-bool address_probe(struct address *a, char error[ADDRESS_ERROR_MAX]);
+/* Returns a blocking socket, or -1. If the host has several addresses, `a` becomes the one that
+ * accepted. */
+int address_connect(struct address *a, char error[ADDRESS_ERROR_MAX]);
 
 struct wire {
 	int fd; /* -1: closed */

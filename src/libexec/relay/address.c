@@ -2,6 +2,8 @@
 
 #include <arpa/inet.h>
 
+#include "bulkhead/base/net.h"
+
 bool address_of_socket(int fd, union address *ret)
 {
 	socklen_t len = sizeof(*ret);
@@ -10,11 +12,7 @@ bool address_of_socket(int fd, union address *ret)
 
 bool address_is_loopback(const union address *a)
 {
-	const struct in6_addr *v6 = &a->v6.sin6_addr;
-	if (a->any.sa_family == AF_INET)
-		return ntohl(a->v4.sin_addr.s_addr) >> IN_CLASSA_NSHIFT == IN_LOOPBACKNET;
-	return IN6_IS_ADDR_LOOPBACK(v6) ||
-	       (IN6_IS_ADDR_V4MAPPED(v6) && v6->s6_addr[12] == IN_LOOPBACKNET);
+	return net_is_loopback(&a->any);
 }
 
 unsigned address_port(const union address *a)
