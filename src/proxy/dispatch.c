@@ -13,6 +13,7 @@
 #include "bulkhead/command/permission.h"
 #include "bulkhead/info/replication.h"
 #include "bulkhead/ipc/follower.h"
+#include "bulkhead/ipc/import.h"
 #include "bulkhead/redis_cluster/min_replicas.h"
 #include "acl/audit.h"
 #include "acl/users.h"
@@ -666,6 +667,9 @@ static enum dispatch_result check_node(struct client *c, struct call *call)
 	}
 	if (!proxy.settings.replica_serve_stale_data && refuses_as_stale(c, cmd))
 		return reject_with(c, cmd, ERR_STALE);
+	if (__builtin_expect(proxy.clock->import.holders != 0, 0) &&
+	    crdt_import_refuses(c, cmd, call->argc, call->argv))
+		return reject_with(c, cmd, ERR_IMPORT_RESERVED);
 	if (throttle_refuses(c, cmd, call->argc, call->argv) && c->user != &loader_user)
 		return reject_with(c, cmd, ERR_OOM_NODE);
 	/* Last, because the node that the client is sent to may have enough replicas. */

@@ -3,6 +3,7 @@ import contextlib
 import os
 import signal
 import socket
+import subprocess
 import threading
 
 import pytest
@@ -123,12 +124,65 @@ def test_the_old_data_is_kept_if_a_command_fails(node, tmp_path):
         import_ok(node, "--flush", backup)
 
 
-def test_a_flush_without_an_export_is_reported(node, tmp_path):
+def test_a_flush_without_an_export_must_be_accepted(node, tmp_path):
     (tmp_path / "aof").write_bytes(SET)
-    node.wire()("SET", "old", 1)
-    code, _, err = ctl(node, "--flush", tmp_path / "aof", env={**os.environ, "TMPDIR": str(tmp_path / "absent")})
-    assert code == 0 and "warning: the old data is lost if this import fails: no file can be created in TMPDIR" in err, err
-    assert [node.wire()("EXISTS", name) for name in ("old", "a")] == [0, 1]
+    environment = {**os.environ, "TMPDIR": str(tmp_path / "absent")}
+    with unchanged(node):
+        code, _, err = ctl(node, "--flush", tmp_path / "aof", env=environment)
+        assert code == 73 and "no file can be created in TMPDIR; --accept-data-loss" in err, err
+    import_ok(node, "--flush", "--accept-data-loss", tmp_path / "aof", env=environment)
+    assert [node.wire()("EXISTS", name) for name in ("precious", "a")] == [0, 1]
+
+
+@pytest.mark.parametrize("options", [[], ["--db", "0"]], ids=["all", "one database"])
+def test_clients_write_only_after_a_live_import(start, options):
+    node, redis = start("four_shards"), start("redis", repl_diskless_sync_delay=0)
+    wire, elsewhere = node.wire(), node.wire()
+    elsewhere("SELECT", 1)
+    wire("MULTI")
+    wire("SET", "k", "queued")
+    with following(node, redis, *options) as process:
+        await_followed(redis)
+        assert "An import is running" in wire.error("EXEC")
+        for words in (["SET", "k", 1], ["FLUSHALL"], ["EVAL", "redis.call('SET', 'k', 1)", 0]):
+            assert wire.error(*words).startswith("READONLY An import is running")
+        assert wire("GET", "k") is None
+        if options:
+            assert elsewhere("SET", "k", 1) == "OK"
+        else:
+            assert elsewhere.error("SET", "k", 1).startswith("READONLY")
+        process.send_signal(signal.SIGINT)
+        assert process.wait(60) == 0
+    assert wire("SET", "k", 1) == "OK"
+
+
+def test_clients_do_not_write_while_a_flush_can_be_undone(start):
+    node = start("one_shard")
+    command = [harness.BIN / "bulkheadctl", "--dir", node.directory, "import", "--flush", "-"]
+    wire = node.wire()
+    wire("SET", "old", 1)
+    wire("CLIENT", "PAUSE", 600000, "WRITE")
+    with subprocess.Popen(command, stdin=subprocess.PIPE, env={**os.environ, "TMPDIR": str(node.directory)}) as process:
+        process.stdin.write(GOOD)
+        process.stdin.close()
+        await_event("the flush waits", lambda: node.info("clients")["blocked_clients"] == "1")
+        other = node.wire()
+        other.send("SET", "k", 1)
+        wire("CLIENT", "UNPAUSE")
+    assert process.returncode == 0 and "An import is running" in str(other.read())
+
+
+def test_a_source_that_has_lost_its_data_erases_nothing(start):
+    node, redis = start("one_shard"), start("redis", repl_diskless_sync_delay=0, enable_debug_command="yes")
+    wire = redis.wire()
+    wire("SET", "precious", 1)
+    with following(node, redis) as process:
+        await_followed(redis)
+        # As after a restart without persistence.
+        wire.pipeline([["MULTI"], ["CLIENT", "KILL", "TYPE", "replica"], ["DEBUG", "CHANGE-REPL-ID"], ["FLUSHALL"], ["EXEC"]])
+        await_event("the import reacts", lambda: process.poll() is not None or node.wire()("EXISTS", "precious") == 0)
+        assert process.poll() == 69 and "has restarted or was replaced" in process.stderr.read()
+    assert node.wire()("GET", "precious") == b"1"
 
 
 def test_db_limits_the_flush(node, start, tmp_path):

@@ -88,6 +88,14 @@ def finish(source):
     assert source.importer.wait(60) == 0
 
 
+def try_set(node, key):
+    """Returns True or the error."""
+    try:
+        return node.client().set(key, 1)
+    except redis.ResponseError as error:
+        return error
+
+
 def hand_over(node):
     await_event("the handover succeeds", lambda: node.ctl("cluster", "failover", check=False).returncode == 0, every=0.1)
 
@@ -176,14 +184,14 @@ def test_the_writes_of_others_are_not_flushed(make_mesh, start_import, tmp_path,
     mesh = make_mesh([1, 1], writers="primary", **PATIENT)
     await_version_4(mesh)
     first = await_primary(mesh)
-    source = start_import(first)
+    source = start_import(first, *([] if way == "import" else ["--db", "0"]))
     source.await_applied()
     if way == "command":
-        first.client().set("k", "v")
+        first.client(db=1).set("k", "v")
     elif way == "queued script":
-        first.client().pipeline().eval("redis.call('SET', KEYS[1], 'v')", 1, "k").execute()
+        first.client(db=1).pipeline().eval("redis.call('SET', KEYS[1], 'v')", 1, "k").execute()
     else:
-        (tmp_path / "k.rdb").write_bytes(EMPTY_RDB.replace(b"\xff", b"\0\1k\1v\xff"))
+        (tmp_path / "k.rdb").write_bytes(EMPTY_RDB.replace(b"\xff", b"\xfe\1\0\1k\1v\xff"))
         first.ctl("import", tmp_path / "k.rdb")
     hand_over(first)
     source.write("SET imported 1")
@@ -192,26 +200,42 @@ def test_the_writes_of_others_are_not_flushed(make_mesh, start_import, tmp_path,
     client.client_kill_filter(_type="normal")
     await_event("the import reacts", lambda: source.importer.poll() is not None or source.full_syncs > 1, every=0.05)
     assert source.importer.poll() == 69 and "other clients have written" in source.importer.stderr.read()
-    assert client.mget("k", "imported") == ["v", "1"]
+    assert await_primary(mesh).client(db=1).get("k") == "v" and client.get("imported") == "1"
     copies = source.full_syncs
     start_import(await_primary(mesh), "--flush").await_applied(full_syncs=copies + 1)
-    assert client.mget("k", "imported") == [None, "1"]
+    assert await_primary(mesh).client(db=1).get("k") is None and client.get("imported") == "1"
 
 
 @pytest.mark.parametrize("options", [{}, {"replication_factor": 2}], ids=str)
-def test_a_resync_by_the_source_spares_the_writes_of_others(make_mesh, start_import, options):
+def test_clients_write_only_after_the_import(make_mesh, start_import, options):
     mesh = make_mesh([1, 1], writers="primary", **options, **PATIENT)
     await_version_4(mesh)
     await_settled(mesh)
+    keys = [f"k{i}" for i in range(20)]
     source = start_import(mesh[0])
     source.write("INCR imported")
     source.await_applied()
     source.link.shutdown(socket.SHUT_RDWR)
     source.await_applied(full_syncs=2)
-    call(mesh, "SET", "k", "v")
+    for key in keys:
+        assert any("An import is running" in str(try_set(node, key)) for node in mesh)
+    finish(source)
+    for key in keys:
+        assert True in [try_set(node, key) for node in mesh]
+    await_event("all keys are there", lambda: set(read(mesh, [*keys, "imported"]).values()) == {"1"})
+
+
+def test_no_second_copy_erases_the_writes_of_peers(make_mesh, start_import):
+    node, peer = make_mesh([1, 1], writers="any")
+    source = start_import(node)
+    source.write("INCR imported")
+    source.await_applied()
+    assert "An import is running" in str(try_set(node, "k")) and try_set(peer, "k") is True
+    await_event("the write arrives", lambda: node.client().exists("k"), every=0.05)
     source.link.shutdown(socket.SHUT_RDWR)
-    assert source.importer.wait(60) == 69 and "other clients have written" in source.importer.stderr.read()
-    await_event("both keys are there", lambda: read(mesh, ["k", "imported"]) == {"k": "v", "imported": "1"})
+    await_event("the import reacts", lambda: source.importer.poll() is not None or source.full_syncs > 1 and source.acked > 0, every=0.05)
+    assert source.importer.poll() == 69 and "written to the other members" in source.importer.stderr.read()
+    assert node.client().mget("k", "imported") == ["1", "1"]
 
 
 @pytest.mark.parametrize("options, commands", [([], ["SWAPDB 0 1"]), ([], ["MULTI", "SWAPDB 0 1", "EXEC"]), (["--db", "0"], ["SWAPDB 0 1"])])
@@ -226,7 +250,7 @@ def test_a_write_during_the_second_flush_is_kept(make_mesh, start_import):
     mesh = make_mesh([1, 1], writers="primary", **PATIENT)
     await_version_4(mesh)
     node = await_primary(mesh)
-    source = start_import(node)
+    source = start_import(node, "--db", "1")
     source.await_applied()
     client = node.client()
     client.execute_command("CLIENT", "PAUSE", 600000, "WRITE")
@@ -342,7 +366,7 @@ def test_partitions_are_followed_through_handovers(make_mesh, make_cluster, star
     await_contents(mesh, reference)
     wire.delete("m", "n", "all")
     reference.ctl("export", tmp_path / "all.rdb")
-    b.ctl("import", "--flush", tmp_path / "all.rdb")
+    b.ctl("import", "--flush", *(["--accept-data-loss"] if "replication_factor" in options else []), tmp_path / "all.rdb")
     await_contents(mesh, reference)
 
 

@@ -25,7 +25,8 @@ enum admin_answer {
 	ADMIN_END = 'x', /* the exit code in decimal */
 };
 
-/* Request that suspends expiry until the connection is closed. The answer ends at once. */
+/* Request that suspends expiry until the connection is closed. The answer ends at once. A number
+ * after it is the set of databases to reserve for that time (ipc/import.h). */
 #define ADMIN_IMPORT_MODE "hold-import-mode"
 /* Likewise, but keys still expire: it only gives the data the higher limit of import mode. */
 #define ADMIN_IMPORT_ROOM "hold-import-room"

@@ -90,6 +90,9 @@ struct node_import {
 	_Atomic uint32_t is_loading;   /* Redis files are being loaded at startup (ADR 30) */
 	_Atomic uint32_t holds_writes; /* of other clients, for a flush (ipc/import.h) */
 	_Atomic uint32_t fillers;      /* imports that only need the room of a whole dataset */
+	/* The databases in which only imports may write (ipc/import.h): by the control connections,
+	 * and by the cluster's leases. */
+	_Atomic uint64_t reserved_dbs, leased_dbs;
 };
 
 /* Saving without a WAL (ADR 37). A request is numbered by shard 0's checkpoint_words.wanted. Times

@@ -52,7 +52,7 @@ enum { IMPORT_STRING_KIND = 0 }; /* the RDB type */
 
 struct import {
 	/* options */
-	bool replaces, flushes, until_synced;
+	bool replaces, flushes, until_synced, accepts_loss;
 	/* Run by bulkheadd (ADR 30): standard input is the connection to the server. */
 	bool is_startup;
 	bool is_replica; /* likewise, for REPLICAOF (ADR 47) */
@@ -64,6 +64,9 @@ struct import {
 	char address[LOGIN_ADDRESS_MAX];
 	struct client *server;
 	struct import_cluster *cluster; /* NULL: the import stays with one server */
+	/* It is a member of a cluster without primaries, whose peers take writes during an import. */
+	bool has_other_writers;
+	uint64_t token; /* of the lease in a cluster; 0: none yet */
 	uint64_t databases;
 	/* Bytes of a string value, of one argument, of all arguments of a request, and of a request
 	 * that may be pipelined. */
@@ -76,6 +79,7 @@ struct import {
 	bool is_partial;      /* the source is one node of a cluster, and the operator was told */
 	char *backup;         /* path of a file with the flushed data; NULL: none */
 	bool has_flushed, is_loaded; /* the second: the source's files or snapshot, to the end */
+	bool is_restore_due;         /* the load has failed, and that file is to be imported */
 	bool is_restoring;           /* the source is such a file */
 	/* validation: the input is parsed, and nothing is sent */
 	bool is_checking;
@@ -116,14 +120,14 @@ bool import_connect(struct import *im, bool is_live);
 /* Waits until all imported data is durable. */
 bool import_await_wal(struct import *im);
 
-/* Before commands are run again, which are only right on what they were run on: the server must be
- * empty, or is emptied if the operator said so; and nothing may expire meanwhile. Once; later calls
- * do nothing. */
+/* Before a flush, and before commands are run again, which are only right on what they were run on:
+ * the server must be empty, or is emptied if the operator said so; and meanwhile nothing may expire
+ * and no other client may write. Once; later calls do nothing. */
 bool import_begin_commands(struct import *im);
 /* Lets an empty server take all that a full one with its settings holds. The import goes on
  * without that if there is no control socket, or the server is older. */
 void import_ask_for_room(struct import *im);
-/* Returns once keys expire again. */
+/* Returns once keys expire and other clients can write again. */
 void import_end_commands(struct import *im);
 
 /* Updates and returns im->evicted. */
@@ -132,7 +136,7 @@ uint64_t import_count_evictions(struct import *im);
 bool import_has_data(struct import *im);
 
 /* Before the flush for --flush: exports the server's data, and calls `on_wait` meanwhile. If that
- * is impossible, it only warns. Returns false if the import was interrupted. */
+ * is impossible, the import fails unless it accepts the loss. Also false after an interrupt. */
 bool import_backup_create(struct import *im, void (*on_wait)(void *arg), void *arg);
 /* The source's data has been sent. Removes the backup if the server has taken all of it. */
 void import_backup_settle(struct import *im);
@@ -140,7 +144,7 @@ void import_backup_remove(struct import *im);
 
 /* Empties the server, or only the database that --db names. */
 bool import_flush(struct import *im);
-/* The same for a cluster that must hold only what this import has written. */
+/* The same for a server that must hold only what this import has written. */
 bool import_flush_again(struct import *im);
 
 /* Chooses the database for what is sent next. False if it is to be left out: because the operator
@@ -261,14 +265,15 @@ bool import_follow(struct import *im, char *url);
 
 /* If the server is in a cluster with primaries: connects to them. */
 bool import_cluster_begin(struct import *im);
-/* Suspends expiry on all members, and has them watch for other clients' writes. */
-bool import_cluster_take_lease(struct import *im);
+/* Suspends expiry on all members, and has them refuse other clients' writes to that set of
+ * databases (ipc/import.h). */
+bool import_cluster_take_lease(struct import *im, uint64_t reserved_dbs);
 /* Fails the import unless nobody else has written since it took the lease. */
 bool import_cluster_may_flush(struct import *im);
 /* The same, and makes their writes wait until the second call, which is due in any case. */
 bool import_cluster_begin_flush(struct import *im);
 void import_cluster_end_flush(struct import *im);
-/* Returns true if others may have written, as of the last renewal. False without a cluster. */
+/* Returns true if others may have written, as of the last renewal. */
 bool import_cluster_has_other_writes(const struct import *im);
 /* Stops sending to a server that `is_lost`. */
 void import_cluster_disconnect(struct import *im);

@@ -32,6 +32,8 @@ static const char usage[] =
 	"  --replace       overwrite existing keys; by default they are kept\n"
 	"  --flush         validate the source, then empty the server (with --db: that database);\n"
 	"                  append-only files and --from need an empty one\n"
+	"  --accept-data-loss\n"
+	"                  with --flush: go on even if no copy of the old data can be kept\n"
 	"  --db N          import only this database\n"
 	"\n"
 	"  A rediss:// URL connects with TLS:\n"
@@ -40,6 +42,8 @@ static const char usage[] =
 	"  --sni NAME                      verify this name instead of the URL's host\n"
 	"  --insecure                      do not verify the source's certificate\n"
 	"\n"
+	"  Other clients cannot write during an import with --flush, --from or an append-only\n"
+	"  file.\n"
 	"  The server's password is read from $BULKHEAD_PASSWORD or prompted for.\n"
 	"  Exit codes: 0 success; 1 some items were skipped and reported; 65 corrupt input;\n"
 	"  69 server unreachable; 130 interrupted.\n";
@@ -92,7 +96,14 @@ static bool run(struct import *im, char *from, const char *path)
 		(void)import_fail(im, EX_UNAVAILABLE, "%s", im->server->failure);
 		is_good = false;
 	}
-	import_end_commands(im);
+	if (im->is_in_transaction)
+		(void)client_call(im->server, "DISCARD");
+	/* The restore flushes too, so other clients stay shut out until it has ended. */
+	im->is_restore_due = im->backup && im->has_flushed && !im->is_loaded &&
+			     !im->server->is_lost && import_interrupts == 0 &&
+			     !import_cluster_has_other_writes(im);
+	if (!im->is_restore_due)
+		import_end_commands(im);
 	if (im->room_fd >= 0)
 		close(im->room_fd);
 	if (is_good && im->awaits_wal)
@@ -136,13 +147,14 @@ static bool restore(struct import *failed)
 {
 	static struct import im;
 
-	if (failed->is_loaded || failed->server->is_lost || import_interrupts > 0 ||
-	    import_cluster_has_other_writes(failed) || !await_close(failed))
+	if (!failed->is_restore_due || !await_close(failed))
 		return false;
 	fputs("bulkheadctl import: restoring the old data\n", stderr);
 	init(&im, failed->place);
 	memcpy(im.address, failed->address, sizeof(im.address));
 	im.only_db = failed->only_db;
+	im.mode_fd = failed->mode_fd;
+	im.token = failed->token;
 	im.flushes = im.is_restoring = true;
 	const bool is_good = run(&im, NULL, failed->backup);
 
@@ -175,6 +187,8 @@ static void parse(struct import *im, struct arguments *a, int argc, char **argv)
 			im->replaces = true;
 		} else if (strcmp(arg, "--flush") == 0) {
 			im->flushes = true;
+		} else if (strcmp(arg, "--accept-data-loss") == 0) {
+			im->accepts_loss = true;
 		} else if (strcmp(arg, "--startup") == 0) {
 			im->is_startup = true;
 		} else if (strcmp(arg, "--replica") == 0) {
@@ -200,6 +214,8 @@ static void parse(struct import *im, struct arguments *a, int argc, char **argv)
 		die_usage("either a file or --from is needed", "");
 	if (im->tls.has_options && !(a->from && import_tls_is_url(a->from)))
 		die_usage("TLS options require --from rediss://", "");
+	if (im->accepts_loss && !im->flushes)
+		die_usage("--accept-data-loss requires --flush", "");
 	if (im->until_synced && !a->from)
 		die_usage("--until-synced requires --from", "");
 }

@@ -11,6 +11,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/wait.h>
+#include <sysexits.h>
 #include <unistd.h>
 
 #include "bulkhead/base/mem.h"
@@ -73,6 +74,12 @@ bool import_backup_create(struct import *im, void (*on_wait)(void *arg), void *a
 		import_backup_remove(im);
 	if (import_interrupts > 0)
 		return false;
+	if (obstacle && !im->accepts_loss)
+		return import_fail(
+			im, EX_CANTCREAT,
+			"cannot keep a copy of the old data in case the import fails: %s; "
+			"--accept-data-loss goes on without one",
+			obstacle);
 	if (obstacle)
 		fprintf(stderr, "warning: the old data is lost if this import fails: %s\n",
 			obstacle);

@@ -179,7 +179,8 @@ void import_cluster_end_flush(struct import *im)
 
 bool import_cluster_has_other_writes(const struct import *im)
 {
-	return im->cluster && (im->cluster->has_other_writes || im->cluster->has_lapsed);
+	return im->cluster ? im->cluster->has_other_writes || im->cluster->has_lapsed
+			   : im->has_other_writers;
 }
 
 /* ---- the start and the end ---- */
@@ -247,13 +248,16 @@ bool import_cluster_begin(struct import *im)
 	return true;
 }
 
-bool import_cluster_take_lease(struct import *im)
+bool import_cluster_take_lease(struct import *im, uint64_t reserved_dbs)
 {
 	struct import_cluster *c = im->cluster;
-	uint64_t token;
 
-	rand_bytes(&token, sizeof(token));
-	snprintf(c->token, sizeof(c->token), "%" PRIu64, token >> 1 | 1);
+	if (im->token == 0) {
+		rand_bytes(&im->token, sizeof(im->token));
+		im->token &= ~IMPORT_TOKEN_DBS;
+		im->token |= IMPORT_TOKEN_RESERVES | (reserved_dbs & IMPORT_TOKEN_DBS);
+	}
+	snprintf(c->token, sizeof(c->token), "%" PRIu64, im->token);
 	c->has_lease = true;
 	c->renewed_ms = clock_mono_ms();
 	return renew_on_primaries(im);
@@ -271,8 +275,19 @@ void import_cluster_end(struct import *im)
 	im->server->timeout_ms = ANSWER_MS;
 	if (c->is_partitioned)
 		(void)import_partitions_renew(im); /* for the last evictions */
+	/* Each primary is told, so that all of them take writes once the import has exited. */
+	bool has_ended =
+		!c->has_lease || (!c->is_partitioned && client_call_args(im->server, 3, end));
+
+	for (const struct cluster_node *n = c->node; c->has_lease && n < c->node + c->count; n++) {
+		if (!n->link)
+			continue;
+		n->link->follower = (struct client_follower){ 0 };
+		n->link->timeout_ms = ANSWER_MS;
+		has_ended |= client_call_args(n->link, 3, end) != NULL;
+	}
 	import_partitions_close(c);
-	if (c->has_lease && (c->is_partitioned || !client_call_args(im->server, 3, end))) {
+	if (!has_ended) {
 		import_cluster_close_watch(c);
 		c->watch = import_cluster_connect(im, import_cluster_choose(c));
 		if (c->watch)

@@ -393,7 +393,8 @@ bool import_path(struct import *im, const char *path)
 	if (is_good && (im->flushes || im->replaces))
 		is_good = check_sources(im, all);
 	if (is_good && im->flushes)
-		is_good = import_backup_create(im, on_backup_wait, im) && import_flush(im);
+		is_good = import_begin_commands(im) &&
+			  import_backup_create(im, on_backup_wait, im) && import_flush(im);
 	is_good = is_good && import_sources(all) && (!im->is_startup || require_content(im));
 	if (is_good)
 		import_backup_settle(im);

@@ -10,8 +10,9 @@
  * stop.
  *
  * A broken connection is made anew, and goes on where it broke if the source still has what was
- * missed. Else everything begins again, on an emptied server. Each full sync makes the source fork,
- * so those that lead nowhere are retried after growing pauses, and only a few times.
+ * missed. Else everything begins again, on an emptied server, provided that the source has all that
+ * the server has. Each full sync makes the source fork, so those that lead nowhere are retried
+ * after growing pauses, and only a few times.
  */
 #include "import/import-local.h"
 
@@ -70,11 +71,12 @@ struct source {
 	uint64_t acked_ms;
 	/* where we are in its history */
 	char id[ID_BYTES + 1];
-	uint64_t offset;       /* behind the last command that was passed on */
-	unsigned full_syncs;   /* since we last caught up */
-	unsigned restarts;     /* likewise */
-	uint64_t milestone;    /* an offset of the source to catch up with; 0: none */
-	bool is_starting_over; /* the flush that is due must spare other clients' writes */
+	char copied_id[ID_BYTES + 1]; /* of the last complete copy; "": there has been none */
+	uint64_t offset;              /* behind the last command that was passed on */
+	unsigned full_syncs;          /* since we last caught up */
+	unsigned restarts;            /* likewise */
+	uint64_t milestone;           /* an offset of the source to catch up with; 0: none */
+	bool is_starting_over;        /* the flush that is due must spare other clients' writes */
 	struct import_offset asked;
 	uint64_t reached; /* its last answer */
 	struct import_wal wal;
@@ -570,6 +572,24 @@ static bool is_own_stream(const struct source *s)
 	return info && memmem(info->data, info->len, line, strlen(line));
 }
 
+/* A source with another replication id has restarted or was replaced, so the server may hold the
+ * only copy of the data. REPLICAOF follows its master regardless, as a Redis replica does. */
+static bool may_replace_copy(struct source *s)
+{
+	const char *why = NULL;
+
+	if (s->im->is_replica)
+		return true;
+	if (s->copied_id[0] && strcmp(s->copied_id, s->id) != 0)
+		why = "it has restarted or was replaced, and may have lost data";
+	else if (s->im->has_other_writers)
+		why = "clients may have written to the other members";
+	return !why || import_fail(s->im, EX_UNAVAILABLE,
+				   "%s cannot resume its stream, and %s. The server keeps what it "
+				   "has; to replace that, import again with --flush",
+				   s->address, why);
+}
+
 static bool begin_anew(struct source *s, const char *line)
 {
 	uint64_t offset;
@@ -585,12 +605,14 @@ static bool begin_anew(struct source *s, const char *line)
 				   "%s is this server or its replica; a loop is not supported",
 				   s->address);
 	s->im->selected_db = IMPORT_DB_NONE;
-	if (s->offset > 0 || s->im->keys > 0 || s->im->libraries > 0 || s->im->indexes > 0) {
+	if (s->offset > 0 || s->im->keys > 0 || s->im->libraries > 0 || s->im->indexes > 0)
+		s->is_starting_over = true;
+	if (s->is_starting_over) {
+		if (!may_replace_copy(s))
+			return false;
 		import_progress_end(s->im);
 		fprintf(stderr, "full resync: flushing the server and copying all data again\n");
 		s->im->is_flush_due = true;
-		/* With --db, the other databases may be in use. */
-		s->is_starting_over |= s->im->cluster && s->im->only_db == IMPORT_DB_ALL;
 	}
 	s->im->indexes = 0;
 	s->im->keys = s->im->libraries = s->im->commands = s->im->server->refused_keys = 0;
@@ -635,6 +657,7 @@ static bool synchronize(struct source *s)
 /* Until the end, a broken connection or a failure. */
 static void run_stream(struct source *s)
 {
+	memcpy(s->copied_id, s->id, sizeof(s->id));
 	s->phase = PHASE_STREAM;
 	s->asked.asked_ms = 0;
 	s->im->doing = "following";

@@ -15,6 +15,7 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/settings.h"
 #include "bulkhead/ipc/admin.h"
+#include "bulkhead/ipc/import.h"
 
 static bool is_refused(const struct buf *answer)
 {
@@ -143,6 +144,8 @@ bool import_flush(struct import *im)
 
 bool import_flush_again(struct import *im)
 {
+	if (!im->cluster)
+		return import_flush(im); /* no other client could write */
 	if (import_cluster_begin_flush(im))
 		(void)import_flush(im);
 	import_cluster_end_flush(im);
@@ -183,14 +186,41 @@ uint64_t import_count_evictions(struct import *im)
 	return im->evicted;
 }
 
-static bool begin_import_mode(struct import *im)
+/* Lets this connection write to reserved databases. The command has that effect although a server
+ * without primaries answers it with an error. */
+static bool identify_as_import(struct import *im)
 {
+	static const char *const refusals[] = { "-NOPERM", "-ERR unknown command" };
+	const struct buf *answer = client_call(im->server, "CRDT.IMPORT 0");
+
+	for (size_t i = 0; answer && i < sizeof(refusals) / sizeof(refusals[0]); i++) {
+		if (memmem(answer->data, answer->len, refusals[i], strlen(refusals[i])))
+			return import_fail(
+				im, EX_NOPERM,
+				"this import needs the command CRDT.IMPORT; allow it for "
+				"the user, and do not rename it: %.*s",
+				(int)answer->len - 3, answer->data + 1);
+	}
+	return true;
+}
+
+static bool begin_import_mode(struct import *im, uint64_t reserved_dbs)
+{
+	char request[64] = ADMIN_IMPORT_MODE;
+
+	/* The server has its own rules for the clients of a replica and during a start. */
+	if (!im->is_startup) {
+		if (!identify_as_import(im))
+			return false;
+		snprintf(request, sizeof(request), ADMIN_IMPORT_MODE " %" PRIu64, reserved_dbs);
+	}
+	if (im->mode_fd >= 0)
+		return true;
 	im->mode_fd = control_connect(im->place);
 	if (im->mode_fd < 0)
 		return import_fail(im, EX_UNAVAILABLE, "cannot connect to the control socket: %s",
 				   strerror(errno));
-	const int code =
-		control_converse(im->mode_fd, ADMIN_IMPORT_MODE, strlen(ADMIN_IMPORT_MODE), stderr);
+	const int code = control_converse(im->mode_fd, request, strlen(request), stderr);
 
 	return code == 0 ||
 	       import_fail(im, EX_UNAVAILABLE, "the server refuses import mode%s",
@@ -207,13 +237,8 @@ void import_ask_for_room(struct import *im)
 		(void)send(im->room_fd, ADMIN_IMPORT_ROOM, strlen(ADMIN_IMPORT_ROOM), MSG_NOSIGNAL);
 }
 
-bool import_begin_commands(struct import *im)
+static bool require_empty(struct import *im)
 {
-	if (im->has_begun_commands)
-		return true;
-	im->has_begun_commands = true;
-	if (im->cluster && !import_cluster_take_lease(im))
-		return false;
 	if (!im->flushes && !im->is_startup && says(im, "INFO persistence", "\nloading:1"))
 		return import_fail(im, EX_TEMPFAIL,
 				   "the server is still loading its data; try again later");
@@ -222,15 +247,28 @@ bool import_begin_commands(struct import *im)
 			im, EX_CANTCREAT,
 			"the server is not empty, and replaying commands requires an empty one; "
 			"use --flush to empty it");
-	return im->cluster || begin_import_mode(im);
+	return true;
+}
+
+/* The first check spares the clients of a server that was named by mistake. The second finds what
+ * clients have written just before they were shut out. */
+bool import_begin_commands(struct import *im)
+{
+	const uint64_t dbs =
+		im->only_db == IMPORT_DB_ALL ? UINT64_MAX : import_db_bit((uint64_t)im->only_db);
+
+	if (im->has_begun_commands)
+		return true;
+	im->has_begun_commands = true;
+	return require_empty(im) &&
+	       (im->cluster ? import_cluster_take_lease(im, dbs) : begin_import_mode(im, dbs)) &&
+	       require_empty(im);
 }
 
 void import_end_commands(struct import *im)
 {
 	char byte;
 
-	if (im->is_in_transaction)
-		(void)client_call(im->server, "DISCARD");
 	import_cluster_end(im);
 	if (im->mode_fd < 0)
 		return;
@@ -280,6 +318,7 @@ bool import_connect(struct import *im, bool is_live)
 	if (!im->is_startup && read_size(im, "node-id", 0) != 0) {
 		if (!import_cluster_begin(im))
 			return false;
+		im->has_other_writers = !im->cluster;
 		im->server->needs_all_slots = is_live && !im->cluster;
 	}
 	if (!im->cluster && !takes_all_keys(im))

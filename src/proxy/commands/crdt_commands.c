@@ -154,6 +154,22 @@ void proxy_crdt_import(struct client *c, uint32_t argc, const struct arg *argv)
 	relay_request(c, CONTROL_IMPORT_LEASE, &request, sizeof(request));
 }
 
+static bool may_write(const struct client *c, const struct command *cmd, uint32_t argc,
+		      const struct arg *argv)
+{
+	if (cmd->id == COMMAND_exec && c->transaction)
+		return (transaction_flags(c) & (CMD_WRITE | CMD_MAY_REPLICATE)) != 0;
+	return (cmd->flags & CMD_WRITE) || scripts_may_write(cmd, argc, argv);
+}
+
+bool crdt_import_refuses(const struct client *c, const struct command *cmd, uint32_t argc,
+			 const struct arg *argv)
+{
+	const uint64_t dbs = proxy.clock->import.reserved_dbs | proxy.clock->import.leased_dbs;
+	return (dbs & import_db_bit(c->db)) && !(c->flags & CLIENT_IMPORTS) &&
+	       may_write(c, cmd, argc, argv);
+}
+
 bool crdt_import_admits(const struct client *c, const struct command *cmd, uint32_t argc,
 			const struct arg *argv)
 {
@@ -161,14 +177,10 @@ bool crdt_import_admits(const struct client *c, const struct command *cmd, uint3
 	static uint64_t due_ms;
 	const struct control_request head = { 0 };
 	const struct import_lease_request note = { IMPORT_NO_LEASE, IMPORT_NOTE_WRITE };
-	if (proxy.gossip == NULL || (c->flags & CLIENT_IMPORTS))
+	if (proxy.gossip == NULL || (c->flags & CLIENT_IMPORTS) || !may_write(c, cmd, argc, argv))
 		return true;
-	const bool may_write =
-		cmd->id == COMMAND_exec && c->transaction
-			? (transaction_flags(c) & (CMD_WRITE | CMD_MAY_REPLICATE)) != 0
-			: (cmd->flags & CMD_WRITE) || scripts_may_write(cmd, argc, argv);
-	if (!may_write || proxy.clock->import.holds_writes)
-		return !may_write;
+	if (proxy.clock->import.holds_writes)
+		return false;
 	proxy.page->client_writes = proxy.page->client_writes + 1;
 	/* The peers must learn of it soon, because this node may fail. */
 	if (proxy.mono_ms >= due_ms &&

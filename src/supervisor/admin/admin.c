@@ -85,6 +85,18 @@ void admin_audit(struct admin_client *client, uint32_t n, const char *const *wor
 	client->audited = mem_memdup(&e, sizeof(e));
 }
 
+static void publish_reserved_dbs(const struct supervisor *sup)
+{
+	uint64_t dbs = 0;
+
+	list_each (it, &sup->admin->clients) {
+		const struct admin_client *client = list_container(it, struct admin_client, link);
+
+		dbs |= client->holds_import_mode ? client->reserved_dbs : 0;
+	}
+	sup->segments.clock_map->import.reserved_dbs = dbs;
+}
+
 /* Only from this client's own callbacks, from make_room(), and at the node's end. */
 static void free_client(struct admin_client *client)
 {
@@ -97,6 +109,9 @@ static void free_client(struct admin_client *client)
 	if (client->holds_import_mode && --client->sup->segments.clock_map->import.holders == 0)
 		log_info("import mode released: the last importer has disconnected");
 	client->sup->segments.clock_map->import.fillers -= client->holds_import_room;
+	client->reserved_dbs = 0;
+	if (client->holds_import_mode)
+		publish_reserved_dbs(client->sup);
 	if (client->fd >= 0)
 		close(client->fd);
 	if (client->job && client->operation.stage == OPERATION_RUNNING)
@@ -299,6 +314,7 @@ void admin_hold_import_mode(struct admin_client *client)
 		return;
 	}
 	client->holds_import_mode = true;
+	publish_reserved_dbs(client->sup);
 	if (import->holders++ == 0)
 		log_info("import mode: keys do not expire while an importer is connected");
 	admin_end(client, 0);

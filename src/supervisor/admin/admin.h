@@ -41,6 +41,7 @@ struct admin_client {
 	struct audit_event *audited;             /* logged again at its end; NULL: none */
 	bool waits_for_stop;
 	bool holds_import_mode, holds_import_room;
+	uint64_t reserved_dbs; /* while it holds import mode (ipc/import.h) */
 	bool may_drop_clients; /* upgrade --force */
 	struct operation_request operation;
 	struct admin_peer peer;  /* this client is that member, and has no socket */

@@ -390,7 +390,11 @@ static void run_audit(struct admin_client *client, const struct words *args)
 
 static void run_import_mode(struct admin_client *client, const struct words *args)
 {
-	(void)args;
+	if (args->n > 1 &&
+	    !num_parse_u64(args->word[1], strlen(args->word[1]), &client->reserved_dbs)) {
+		refuse(client, "malformed request");
+		return;
+	}
 	operation_begin(client, &(struct operation_request){ .kind = OPERATION_IMPORT,
 							     .check = operation_passed,
 							     .run = admin_hold_import_mode,
@@ -419,7 +423,7 @@ static const struct {
 	{ "crash", run_crash, 3, true },
 	{ "quarantine", run_quarantine, 4, true },
 	{ "abi", run_version, 1, false },
-	{ ADMIN_IMPORT_MODE, run_import_mode, 1, true },
+	{ ADMIN_IMPORT_MODE, run_import_mode, 2, true },
 	{ ADMIN_IMPORT_ROOM, run_import_room, 1, false },
 	{ "health", run_health, 2, false },
 	{ "upgrade", run_upgrade, 2, true },

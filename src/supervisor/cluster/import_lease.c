@@ -88,12 +88,21 @@ static bool has_expired(const struct definition_notice *lease)
 	return (now_ms > renewed_ms ? now_ms - renewed_ms : renewed_ms - now_ms) > IMPORT_LEASE_MS;
 }
 
+static uint64_t dbs_of(const struct definition_notice *lease)
+{
+	uint64_t token;
+
+	memcpy(&token, lease->name.ptr, sizeof(token));
+	return token & IMPORT_TOKEN_RESERVES ? token & IMPORT_TOKEN_DBS : 0;
+}
+
 void import_lease_review(struct supervisor *sup)
 {
 	static bool was_held;
 	struct node_import *import = &sup->segments.clock_map->import;
 	const struct definition_notice *lease;
 	bool is_held = false;
+	uint64_t dbs = 0;
 
 	look_at_writes(sup);
 	for (size_t i = 0; (lease = registers_at(DEFINITION_IMPORT, i)); i++) {
@@ -101,11 +110,14 @@ void import_lease_review(struct supervisor *sup)
 		    is_present((struct slice){ lease->name.ptr, TOKEN_BYTES }))
 			continue;
 		/* The lowest version spares a renewal that this node has not heard of. */
-		if (lease->state.is_present && has_expired(lease))
+		if (lease->state.is_present && has_expired(lease)) {
 			registers_remove(DEFINITION_IMPORT, lease->name, 0, REMOVAL_BRIEF);
-		else
-			is_held |= lease->state.is_present && lease->name.len == TOKEN_BYTES;
+		} else if (lease->state.is_present && lease->name.len == TOKEN_BYTES) {
+			is_held = true;
+			dbs |= dbs_of(lease);
+		}
 	}
+	import->leased_dbs = dbs;
 	if (!is_present((struct slice){ (const uint8_t *)&holding_token, TOKEN_BYTES }))
 		hold_writes(sup, IMPORT_NO_LEASE);
 	if (is_held && !was_held) {

@@ -51,6 +51,7 @@ static void begin_run(struct clockpage *page)
 	page->is_resharding = false;
 	/* Their connections ended with the previous supervisor. */
 	page->import.holders = page->import.fillers = 0;
+	page->import.reserved_dbs = page->import.leased_dbs = 0;
 }
 
 void clock_page_init(struct clockpage *page)
