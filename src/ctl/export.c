@@ -22,6 +22,7 @@
 #include "bulkhead/ipc/follower.h"
 
 #include "export_indexes.h"
+#include "export_target.h"
 #include "login.h"
 #include "losses.h"
 #include "program.h"
@@ -29,22 +30,27 @@
 enum { MARK_BYTES = 40, LINE_BYTES = 512, READ_BYTES = 256 << 10, INTERRUPTED = 130 };
 
 #define WHO "bulkheadctl export"
+#define KEPT_ADVICE "; choose another name, or replace it with --accept-data-loss"
 
 static const char usage[] =
-	"usage: bulkheadctl [--socket PATH | --dir DIR] export [--format valkey] FILE\n"
+	"usage: bulkheadctl [--socket PATH | --dir DIR] export [OPTION]... FILE\n"
 	"\n"
 	"  FILE             an RDB file to write, or - for standard output\n"
 	"  --format valkey  write hash field TTLs for Valkey 9 instead of Redis 7.4 (redis);\n"
 	"                   without field TTLs, the file is the same and loads in both\n"
+	"  --partial        with a replication-factor: export only this node's partitions\n"
+	"  --accept-data-loss\n"
+	"                   replace FILE even if it is no RDB file, or if it has keys and the\n"
+	"                   server has none\n"
 	"\n"
 	"  Writes a snapshot of a running or stopped server in Redis 7.0's format. A stopped\n"
-	"  server must have run with appendonly = yes. With a replication-factor, the file has\n"
-	"  only this node's partitions. Search indexes are also printed as commands for Redis.\n"
+	"  server must have run with appendonly = yes. Search indexes are also printed as\n"
+	"  commands for Redis.\n"
 	"  A running server's password is read from $BULKHEAD_PASSWORD or prompted for.\n"
 	"  Exit codes: 0 success; 65 corrupt data; 69 server unreachable or request\n"
 	"  rejected; 73, 74 the file cannot be written.\n";
 
-static bool is_for_valkey;
+static bool is_for_valkey, may_be_partial, accepts_loss;
 static struct newfile file;
 static volatile sig_atomic_t is_unfinished;
 
@@ -60,6 +66,23 @@ static int complain(int code, const char *what, const char *why)
 {
 	fprintf(stderr, WHO ": %s%s%s\n", what, why[0] ? ": " : "", why);
 	return code;
+}
+
+static int refuse_partial(void)
+{
+	return complain(EX_UNAVAILABLE,
+			"with a replication-factor, a node has only some partitions",
+			"export from every node, each with --partial");
+}
+
+static bool is_marked_partial(const struct control_place *place)
+{
+	const int dir = control_open_directory(place);
+	const bool is_marked = dir >= 0 && faccessat(dir, EXPORT_PARTIAL_MARK_NAME, F_OK, 0) == 0;
+
+	if (dir >= 0)
+		close(dir);
+	return is_marked;
 }
 
 /* ---- a server that runs --------------------------------------------------------------------- */
@@ -111,14 +134,14 @@ static int copy_file(int from, int out, const char *mark)
 	}
 }
 
-static void warn_if_partial(struct client *c)
+/* The setting comes first, because an export must not wait for a stalled disk. But the user may be
+ * denied CONFIG. */
+static bool is_partial(const struct control_place *place, struct client *c)
 {
 	char factor[16];
 
-	if (strtoul(client_setting(c, "replication-factor", factor, sizeof(factor)), NULL, 10) != 0)
-		fputs(WHO ": warning: with a replication-factor the file has only this node's "
-			  "partitions; export from every node\n",
-		      stderr);
+	(void)client_setting(c, "replication-factor", factor, sizeof(factor));
+	return factor[0] ? strcmp(factor, "0") != 0 : is_marked_partial(place);
 }
 
 static int take_file(struct client *c, int out)
@@ -130,7 +153,6 @@ static int take_file(struct client *c, int out)
 	char line[LINE_BYTES] = "";
 	const struct buf *answer;
 
-	warn_if_partial(c);
 	for (size_t i = 0; i < option_count; i++) {
 		answer = client_call(c, options[i]);
 		if (!answer)
@@ -165,7 +187,7 @@ int export_running(const struct control_place *place, int out)
 	c = login(address, place->user, &losses, &code, error, sizeof(error));
 	if (!c)
 		return complain(code, error, "");
-	code = take_file(c, out);
+	code = !may_be_partial && is_partial(place, c) ? refuse_partial() : take_file(c, out);
 	client_close(c);
 	return code;
 }
@@ -239,6 +261,8 @@ static int write_to(const struct control_place *place, int out)
 {
 	int fd = control_connect(place);
 
+	if (fd < 0 && !may_be_partial && is_marked_partial(place))
+		return refuse_partial();
 	if (fd < 0)
 		return export_stopped(find_dir(place), out);
 	close(fd);
@@ -279,12 +303,22 @@ static int write_file(const struct control_place *place, const char *path)
 		path = target;
 	if (is_in_wal(place, path))
 		return complain(EX_CANTCREAT, path, "it is in the server's WAL directory");
+	/* A backup job replaces its last export. That must not cost any other file, nor the last
+	 * copy of the data after the server has lost it. */
+	const enum export_content old = accepts_loss ? EXPORT_CONTENT_NONE : export_inspect(path);
+
+	if (old == EXPORT_CONTENT_FOREIGN)
+		return complain(EX_CANTCREAT, path, "it is not a readable RDB file" KEPT_ADVICE);
 	snprintf(pid, sizeof(pid), "%ld", (long)getpid());
 	err = newfile_open(&file, path, pid);
 	if (err != 0)
 		return complain(EX_CANTCREAT, path, strerror(-err));
 	is_unfinished = true;
 	code = write_to(place, file.fd);
+	if (code == 0 && old == EXPORT_CONTENT_DATA &&
+	    export_inspect(file.temporary) == EXPORT_CONTENT_NONE)
+		code = complain(EX_CANTCREAT, path,
+				"it has data, and the server has none" KEPT_ADVICE);
 	if (code != 0) {
 		newfile_drop(&file);
 		return code;
@@ -309,6 +343,10 @@ static const char *parse(int argc, char **argv)
 			format = argv[++i];
 		else if (strncmp(argv[i], joined, strlen(joined)) == 0)
 			format = argv[i] + strlen(joined);
+		else if (strcmp(argv[i], "--partial") == 0)
+			may_be_partial = true;
+		else if (strcmp(argv[i], "--accept-data-loss") == 0)
+			accepts_loss = true;
 		else if (path || (argv[i][0] == '-' && argv[i][1]))
 			return NULL;
 		else

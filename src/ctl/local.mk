@@ -19,6 +19,8 @@ src_ctl_libctl_a_SOURCES = \
 	src/ctl/export.h \
 	src/ctl/export_indexes.c \
 	src/ctl/export_indexes.h \
+	src/ctl/export_target.c \
+	src/ctl/export_target.h \
 	src/ctl/import/import-local.h \
 	src/ctl/import/import.c \
 	src/ctl/import/import.h \

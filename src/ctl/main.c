@@ -54,7 +54,7 @@ static const char usage[] =
 	"  cluster status [--json]      show each peer's state, lag and last error\n"
 	"  cluster join HOST:PORT       join the cluster of the member with that peer port\n"
 	"  cluster leave [--cancel]     hand over this node's data and leave the cluster\n"
-	"  cluster forget ID [--dry-run | --force]\n"
+	"  cluster forget ID [--dry-run] [--force] [--accept-data-loss]\n"
 	"                               remove a member that is lost for good\n"
 	"  cluster repair-shard N [--accept-data-loss]\n"
 	"                               copy a shard with damaged files from the peers\n"

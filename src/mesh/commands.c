@@ -35,9 +35,14 @@ enum mesh_result command_fail(const struct mesh_command *c, const char *fmt, ...
 	return MESH_FAILED;
 }
 
-static bool has_option(const struct mesh_command *c, unsigned index, const char *name)
+/* Returns true if the option is among the words from `first` on. */
+static bool has_option(const struct mesh_command *c, unsigned first, const char *name)
 {
-	return c->words == index + 1 && strcmp(c->word[index], name) == 0;
+	for (unsigned i = first; i < c->words; i++) {
+		if (strcmp(c->word[i], name) == 0)
+			return true;
+	}
+	return false;
 }
 
 static enum mesh_result refuse_removed(const struct mesh_command *c)
@@ -164,7 +169,7 @@ static enum mesh_result cancel_leave(struct mesh *m, const struct mesh_command *
 static enum mesh_result run_leave(struct mesh *m, const struct mesh_command *c)
 {
 	enum member_state state = members_self(m)->state;
-	if (has_option(c, 1, "--cancel"))
+	if (c->words == 2 && has_option(c, 1, "--cancel"))
 		return cancel_leave(m, c);
 	if (c->words != 1)
 		return MESH_USAGE;
@@ -223,6 +228,31 @@ static unsigned count_sole_copies(const struct mesh *m, const struct peer *peer)
 	return BH_PARTITIONS - partset_count(&elsewhere);
 }
 
+/* Returns the number of partitions in which the peer has reported writes that are not here. */
+static unsigned count_behind(const struct mesh *m, const struct peer *peer)
+{
+	unsigned behind = 0;
+	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
+		const struct stored_vector *reported =
+			peer->link != NULL ? &peer->link->report.latest[p] : &peer->unreached[p];
+		behind += !stored_includes(&m->partition[p].applied, reported);
+	}
+	return behind;
+}
+
+/* Returns why the peer may have the only copy of some data, or NULL. A peer that is up is always a
+ * few writes ahead, and --force has accepted the loss of those. */
+static const char *find_loss(const struct mesh *m, const struct peer *peer)
+{
+	if (routes_held_only_by(m, peer->node_id) > 0)
+		return "no other node that is up holds some of its partitions";
+	if (!partset_is_empty(&m->catch_up.missing))
+		return "this node has not caught up, and cannot tell what it lacks";
+	if (!reach_is_up(m, peer->node_id) && count_behind(m, peer) > 0)
+		return "it has writes that have not arrived here";
+	return NULL;
+}
+
 static void describe_loss(const struct mesh *m, const struct peer *peer, struct buf *out)
 {
 	uint64_t written_ms = latest_write_ms(m, peer->node_id);
@@ -237,12 +267,7 @@ static void describe_loss(const struct mesh *m, const struct peer *peer, struct 
 			   seconds_since(m, written_ms));
 	else
 		buf_append_str(out, "; none of its writes is here\n");
-	unsigned behind = 0;
-	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
-		const struct stored_vector *reported =
-			peer->link != NULL ? &peer->link->report.latest[p] : &peer->unreached[p];
-		behind += !stored_includes(&m->partition[p].applied, reported);
-	}
+	const unsigned behind = count_behind(m, peer);
 	if (behind > 0)
 		buf_printf(out, "it had reported writes in %u partitions that have not arrived\n",
 			   behind);
@@ -278,11 +303,34 @@ static bool is_needed_to_vote(const struct mesh *m, unsigned node_id)
 	return voters_have(v, node_id) && others < voters_majority(v);
 }
 
+static enum mesh_result forget(struct mesh *m, const struct mesh_command *c, unsigned id,
+			       bool is_dry, bool accepts_loss)
+{
+	const struct peer *peer = members_peer(m, id);
+	const char *loss = NULL;
+	if (m->consensus != NULL) {
+		buf_append_str(c->out, "every acknowledged write is on a majority of the voters\n");
+	} else if (peer != NULL) {
+		describe_loss(m, peer, c->out);
+		loss = find_loss(m, peer);
+	}
+	if (is_dry)
+		return MESH_DONE;
+	if (loss != NULL && !accepts_loss)
+		return command_fail(c,
+				    "node %u may have the only copy of some data: %s. If it cannot "
+				    "return, add --accept-data-loss. Nothing was changed",
+				    id, loss);
+	members_set_state(m, id, MEMBER_FORGOTTEN);
+	return MESH_PENDING;
+}
+
 static enum mesh_result run_forget(struct mesh *m, const struct mesh_command *c)
 {
 	bool is_forced = has_option(c, 2, "--force"), is_dry = has_option(c, 2, "--dry-run");
+	bool accepts_loss = has_option(c, 2, "--accept-data-loss");
 	uint64_t number;
-	if (c->words != 2u + (is_forced || is_dry) ||
+	if (c->words != 2u + is_forced + is_dry + accepts_loss ||
 	    !num_parse_u64(c->word[1], strlen(c->word[1]), &number) || number == 0 ||
 	    number > NODE_ID_MAX)
 		return MESH_USAGE;
@@ -321,14 +369,7 @@ static enum mesh_result run_forget(struct mesh *m, const struct mesh_command *c)
 				       "first, or add --force");
 	if (!is_forced && elapsed_us(m, m->created_us) < PEER_DOWN_US)
 		return MESH_NOT_STARTED; /* too early to tell */
-	if (m->consensus != NULL)
-		buf_append_str(c->out, "every acknowledged write is on a majority of the voters\n");
-	else if (members_peer(m, id) != NULL)
-		describe_loss(m, members_peer(m, id), c->out);
-	if (is_dry)
-		return MESH_DONE;
-	members_set_state(m, id, MEMBER_FORGOTTEN);
-	return MESH_PENDING;
+	return forget(m, c, id, is_dry, accepts_loss);
 }
 
 /* ---- the table ---- */
@@ -339,7 +380,7 @@ static const struct {
 } commands[] = {
 	{ "join", "HOST:PORT", run_join },
 	{ "leave", "[--cancel]", run_leave },
-	{ "forget", "ID [--dry-run | --force]", run_forget },
+	{ "forget", "ID [--dry-run] [--force] [--accept-data-loss]", run_forget },
 	{ "repair-shard", "N [--accept-data-loss]", shard_repair_run },
 	{ "rebalance", "[--dry-run] [--reset]", rebalance_run },
 	{ "failover", "[--to ID] [--force]", failover_run },

@@ -14,6 +14,7 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/admin.h"
+#include "bulkhead/ipc/export.h"
 #include "bulkhead/log/names.h"
 
 #include "systemd/fdstore.h"
@@ -121,6 +122,15 @@ void datadir_open(struct supervisor *sup)
 	}
 	take_lock(sup);
 	inherit_note(SERVER_LOCK_NAME, sup->lock_fd);
+}
+
+void datadir_mark_partial(const struct supervisor *sup)
+{
+	if (sup->settings.replication_factor == 0)
+		(void)unlinkat(sup->dir_fd, EXPORT_PARTIAL_MARK_NAME, 0);
+	else if (mknodat(sup->dir_fd, EXPORT_PARTIAL_MARK_NAME, S_IFREG | 0640, 0) != 0 &&
+		 errno != EEXIST)
+		log_warn("cannot create %s/" EXPORT_PARTIAL_MARK_NAME ": %m", sup->dir);
 }
 
 void datadir_write_pid(const struct supervisor *sup)

@@ -227,6 +227,7 @@ static void create_node(struct supervisor *sup)
 		log_refuse_unreadable(sup->dir_fd, sup->dir, EX_CANTCREAT);
 	certificates_open(sup, sup->dir);
 	restore_install(sup);
+	datadir_mark_partial(sup);
 	databases_open(sup);
 	superseded_open(sup);
 	colocation_open(sup);

@@ -102,7 +102,7 @@ def test_what_is_there_already(start, tmp_path):
     node = start("one_shard", appendonly="yes")
     node.wire()("SET", "k", "v")
     target, link, pipe = tmp_path / "target", tmp_path / "link", tmp_path / "pipe"
-    target.write_text("old")
+    target.touch()
     link.symlink_to(target)
     export(node, link)
     assert link.is_symlink() and target.read_bytes().startswith(b"REDIS")
@@ -111,6 +111,23 @@ def test_what_is_there_already(start, tmp_path):
         export(node, pipe)
         assert reader.stdout.read().startswith(b"REDIS")
     assert pipe.is_fifo()
+
+
+def test_only_an_export_replaces_an_export(start, tmp_path):
+    node, dump, notes = start("one_shard"), tmp_path / "dump.rdb", tmp_path / "notes"
+    export(node, dump)
+    export(node, dump)
+    node.wire()("SET", "precious", 1)
+    export(node, dump)
+    export(node, dump)
+    node.wire()("FLUSHALL")
+    notes.write_text("precious")
+    for path, why in (dump, "the server has none"), (notes, "not a readable RDB file"):
+        refused = node.ctl("export", path, check=False)
+        assert refused.returncode == 73 and why in refused.stderr and b"precious" in path.read_bytes()
+        node.ctl("export", "--accept-data-loss", path)
+        assert b"precious" not in path.read_bytes()
+    assert not list(tmp_path.glob("*.tmp"))
 
 
 def test_little_memory_means_many_passes(start, tmp_path):

@@ -151,7 +151,7 @@ class Scenario:
             safe_rounds[client] -= client.rounds - 1  # the reported round began after the death
         self.nodes.remove(victim)
         await_event("the death is noticed", lambda: self.nodes[0].peer(victim.node_id)["state"] == "down")
-        self.nodes[0].ctl("cluster", "forget", str(victim.node_id), "--force")
+        self.nodes[0].ctl("cluster", "forget", str(victim.node_id), "--force", "--accept-data-loss")
         with self.paused():
             for node in self.owners[exposed[0]]:
                 await_event("confirmed writes survive", lambda: int(read_copies(node, [confirmed_key])[0]) - confirmed[-1] in (0, 1))

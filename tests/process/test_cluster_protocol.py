@@ -170,7 +170,7 @@ def check_tools(owners, a, b, c):
     assert run("redis-cli", "-c", "-p", a.port, "incr", key) == "1\n"
     assert "Cluster has 3 master nodes" in run("redis-benchmark", "--cluster", "-p", a.port, "-t", "set", "-n", 300, "-c", 3)
     dump = a.directory.parent / "part.rdb"
-    assert "only this node's partitions" in a.ctl("export", str(dump), check=False).stderr
+    a.ctl("export", "--partial", str(dump))
     refused = a.ctl("import", "--flush", str(dump), check=False)
     assert refused.returncode == 69 and "only some of the slots" in refused.stderr
     assert connect(a)("DBSIZE") > 0
@@ -228,8 +228,9 @@ def test_clients_of_a_partition_that_moves_away(make_mesh, tmp_path):
     tags = TAGS[::32]
     wire, tracker, subscriber = connect(a), connect(a, 3), connect(a)
     wire("MSET", *(word for tag in tags for word in (tag, 1)))
-    a.ctl("export", str(tmp_path / "all.rdb"))
-    assert f"imported {len(tags)} keys" in a.ctl("import", "--flush", str(tmp_path / "all.rdb"))
+    a.ctl("export", "--partial", str(tmp_path / "all.rdb"))
+    assert "no node has all of it" in a.ctl("import", "--flush", str(tmp_path / "all.rdb"), check=False).stderr
+    assert f"imported {len(tags)} keys" in a.ctl("import", "--flush", "--accept-data-loss", str(tmp_path / "all.rdb"))
     tracker("CLIENT", "TRACKING", "ON")
     tracker("MGET", *tags)
     blocked, watching, queuing = ({tag: connect(a) for tag in tags} for _ in range(3))

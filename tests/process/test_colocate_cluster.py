@@ -240,7 +240,7 @@ def test_a_change_waits_for_a_lost_member_until_it_is_forgotten(make_mesh):
     assert b.stop() == 0
     restart(a, colocate="none")
     assert call(a, "LPOP", "queue:jobs") == "READONLY"
-    a.ctl("cluster", "forget", "2")
+    a.ctl("cluster", "forget", "2", "--accept-data-loss")
     await_changed([a])
     assert call(a, "LPOP", "queue:jobs") == "1"
 

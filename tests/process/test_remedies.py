@@ -529,7 +529,7 @@ def test_a_member_that_does_not_get_the_new_rule(make_mesh):
     node.start()
     assert lost.stop() == 0
     await_event("health says so", lambda: "restart or forget the others" in node.ctl("health", check=False).stdout, every=0.05)
-    await_event("it is forgotten", lambda: node.ctl("cluster", "forget", "2", check=False).returncode == 0, every=0.1)
+    await_event("it is forgotten", lambda: node.ctl("cluster", "forget", "2", "--accept-data-loss", check=False).returncode == 0, every=0.1)
     await_event("it takes writes", lambda: try_call(node, "RPUSH", "queue:jobs", 2) == 2, every=0.05)
 
 

@@ -2,6 +2,7 @@
 import os
 import re
 import resource
+import shutil
 import subprocess
 import time
 
@@ -440,7 +441,7 @@ def test_a_shard_that_no_peer_can_send(make_mesh, remedy):
         corrupt(node, "*.log")
         mark_lost(node)
         node.launch()
-        await_success(node, "cluster", "forget", "2")
+        await_success(node, "cluster", "forget", "2", "--accept-data-loss")
     await_event("the shard serves", lambda: try_call(node, "EXISTS", *ON_SHARD[0]) == 0, every=0.05)
     assert try_call(node, "EXISTS", *ON_SHARD[1]) == len(ON_SHARD[1]) and try_call(node, "SET", ON_SHARD[0][0], 1) == "OK"
 
@@ -506,9 +507,29 @@ def test_a_members_data_without_its_node_id(make_mesh, make_cluster, tmp_path, s
 def test_an_export_of_some_partitions(make_mesh, make_cluster, tmp_path):
     mesh, target = make_filled(make_mesh, (1, 1), replication_factor=1), make_cluster(shards=1)
     for node in mesh:
-        assert "export from every node" in node.ctl("export", tmp_path / "part.rdb", check=False).stderr
-        target.ctl("import", tmp_path / "part.rdb")
+        dump = tmp_path / f"part{node.node_id}.rdb"
+        if node is mesh[1]:
+            assert node.stop() == 0
+        refused = node.ctl("export", dump, check=False)
+        assert refused.returncode == 69 and "export from every node, each with --partial" in refused.stderr and not dump.exists()
+        node.ctl("export", "--partial", dump)
+        target.ctl("import", dump)
     assert target.client().dbsize() == sum(map(len, ON_SHARD))
+
+
+@pytest.mark.parametrize("lacks", ["partitions", "everything"])
+def test_forgetting_the_only_copy(make_mesh, lacks):
+    node, lost = make_filled(make_mesh, (1, 1), **({"replication_factor": 1} if lacks == "partitions" else {}))
+    assert lost.stop() == 0
+    if lacks == "everything":
+        assert node.stop() == 0
+        shutil.rmtree(node.directory / "wal")
+        node.launch()
+    await_success(node, "cluster", "forget", "2", "--dry-run")
+    for options in [], ["--force"]:
+        refused = node.ctl("cluster", "forget", "2", *options, check=False)
+        assert refused.returncode == 1 and "add --accept-data-loss" in refused.stderr
+    assert "no longer a member" in node.ctl("cluster", "forget", "2", "--accept-data-loss")
 
 
 # ---- strong mode ----

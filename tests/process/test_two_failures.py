@@ -148,7 +148,7 @@ def test_a_replica_that_cannot_undo_its_part_leads_only_by_force(make_mesh, form
         primary.start()
         await_event("it hears all members", lambda: replica.cluster_status()["primary"]["members_heard"] == 2, every=0.05)
     if former_primary == "forgotten":
-        replica.ctl("cluster", "forget", str(primary.node_id), "--force")
+        replica.ctl("cluster", "forget", str(primary.node_id), "--force", "--accept-data-loss")
     assert try_call(replica, "SET", "early", 1) != "OK"
     advice = await_event("health advises", lambda: re.search(r"cannot undo it.*run (cluster .*--force)", conditions(replica).get("no_primary", "")), every=0.05)
     replica.ctl(*advice[1].split())

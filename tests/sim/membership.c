@@ -187,11 +187,11 @@ static bool cancel_leave(void)
 static bool forget(struct node *target, const char *option)
 {
 	struct node *n = &sim.node[below((sim.nodes + 1) / 2)];
-	char line[32];
+	char line[64];
 	/* A ban is a time. From a slow clock, it misses a directory created since then. */
 	if (sim.now_us < n->clock_wrong_until_us && (n->jump_ms < 0 || n->frozen_ms != 0))
 		return false;
-	snprintf(line, sizeof(line), "forget %u %s", target->id, option);
+	snprintf(line, sizeof(line), "forget %u --accept-data-loss %s", target->id, option);
 	if (n->mesh == NULL || membership_command(n, line, 0) != MESH_PENDING)
 		return false;
 	doom(target);

@@ -298,7 +298,8 @@ START_TEST(test_moves_a_lost_partition_waits_for_the_operator)
 	node_kill_gossip(b, 3600 * SECOND);
 	sim_run(3 * SECOND);
 	ck_assert_uint_eq(node_status(a)->placement.unavailable, owned);
-	ck_assert_int_eq(membership_command(a, "forget 2", 0), MESH_PENDING);
+	ck_assert_int_eq(membership_command(a, "forget 2", 0), MESH_FAILED);
+	ck_assert_int_eq(membership_command(a, "forget 2 --accept-data-loss", 0), MESH_PENDING);
 	ck_assert_uint_eq(strtoul(strstr(sim.answer, "holds ") + strlen("holds "), NULL, 10),
 			  owned);
 	moves.absent = 1u << b->index;

@@ -424,10 +424,10 @@ static void get_stuck(unsigned nodes, uint64_t down_us, enum loss loss, bool may
 /* The replica hears all members that are left. */
 static void lead_only_by_force(unsigned nodes)
 {
-	char forget[32];
+	char forget[64];
 	get_stuck(nodes, 600 * SECOND, LOSE_DISK, false);
 	sim_run(8 * SECOND);
-	snprintf(forget, sizeof(forget), "forget %u --force", primary->id);
+	snprintf(forget, sizeof(forget), "forget %u --force --accept-data-loss", primary->id);
 	for (uint64_t ms = 0; membership_command(replica, forget, ms) == MESH_PENDING; ms += 200)
 		sim_run(200 * MS);
 	sim_run(20 * SECOND);

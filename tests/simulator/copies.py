@@ -5,7 +5,7 @@ import re
 
 from consistency.outcomes import Error
 
-from . import health, loop, report, world
+from . import health, loop, operations, report, world
 from .deployment import RECOVERY_S
 from .node import Node
 
@@ -97,9 +97,9 @@ def check_kept(earlier, data):
 def _check_backup(deployment, check, host, data, install):
     spare = Node(host, deployment.programs, {})
     with spare.held_down():
-        status, output = install(spare)
-    if status != 0:
-        report.abort(check, output)
+        failure = install(spare)
+    if failure:
+        report.abort(check, failure)
     if not loop.until(lambda: isinstance(spare.ask("DBSIZE"), int), RECOVERY_S, 0.05):
         report.abort(check, "no server starts from it")
     with spare.connect(30) as link:
@@ -112,10 +112,10 @@ def _check_backup(deployment, check, host, data, install):
 def check_backups(deployment, node):
     """Stops the node."""
     data = _lasting(_read(deployment, [node])[node])
-    _check_backup(deployment, "export", EXPORT_HOST, data, lambda spare: node.ctl("export", spare.disk.path / "dump.rdb"))
+    _check_backup(deployment, "export", EXPORT_HOST, data, lambda spare: operations.insist(node, "export", spare.disk.path / "dump.rdb"))
     with node.held_down():
         if not node.stop():
             report.abort("operation", f"{node} does not stop")
         if deployment.setup["archive"]:
             _check_backup(deployment, "archive", ARCHIVE_HOST, data,
-                          lambda spare: spare.ctl("restore", "--from", deployment.archive_of(node.host)))
+                          lambda spare: operations.ctl(spare, "restore", "--from", deployment.archive_of(node.host)))

@@ -46,7 +46,7 @@ def forget_and_join(deployment, node, rng):
         deployment.round.faults.add("lose_host")
         deployment.round.forgetful_hosts.add(node.host)
         deployment.erase(node)
-        _repeat(lambda: operations.ctl(peer, "cluster", "forget", node.host))
+        _repeat(lambda: operations.insist(peer, "cluster", "forget", node.host))
         loop.sleep(1)
 
 

@@ -9,6 +9,13 @@ def ctl(node, *words):
     return f"exit code {status}: {output}" if status else None
 
 
+def insist(node, *words):
+    """Like ctl(), but adds the options that a refusal asks for. Older releases neither need nor know them."""
+    failure = ctl(node, *words)
+    advised = [option for option in ("--partial", "--accept-data-loss") if option in (failure or "") and option not in words]
+    return insist(node, *words, *advised) if advised else failure
+
+
 def _command(node, *words):
     reply = node.ask(*words, seconds=30)
     return None if reply == "OK" else f"{words}: {reply}"
@@ -39,7 +46,7 @@ def checkpoint(_deployment, node, _):
 
 def export(deployment, node, _):
     deployment.round.exports += 1
-    failure = ctl(node, "export", world.ROOT / "discarded.rdb")
+    failure = insist(node, "export", world.ROOT / "discarded.rdb")
     deployment.round.exports -= 1
     return failure
 

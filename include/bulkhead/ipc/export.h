@@ -25,6 +25,9 @@
 
 enum { EXPORT_ORDERS_FD = 0, EXPORT_OUT_FD = 1, EXPORT_HOLD_FD = 3 };
 
+/* In the data directory of a node that runs, or last ran, with a replication factor. */
+#define EXPORT_PARTIAL_MARK_NAME "bulkhead.partial"
+
 #define EXPORT_READY '\n'
 
 enum export_flag {
