@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "bulkhead/base/clock.h"
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/admin.h"
@@ -126,7 +127,7 @@ void datadir_open(struct supervisor *sup)
 
 void datadir_mark_partial(const struct supervisor *sup)
 {
-	if (sup->settings.replication_factor == 0)
+	if (cluster_mode(&sup->settings).has_all_keys)
 		(void)unlinkat(sup->dir_fd, EXPORT_PARTIAL_MARK_NAME, 0);
 	else if (mknodat(sup->dir_fd, EXPORT_PARTIAL_MARK_NAME, S_IFREG | 0640, 0) != 0 &&
 		 errno != EEXIST)

@@ -12,7 +12,7 @@ import redis
 from certificates import Authority
 from cluster import contents
 from harness import BIN, await_event, free_port, long_or_short, resp
-from modes import await_settled, call, read
+from modes import await_settled, read
 from test_cluster_commands import await_primary, await_version_4
 
 EMPTY_RDB = b"REDIS0009\xff" + bytes(8)

@@ -109,6 +109,13 @@ def _check_backup(deployment, check, host, data, install):
                                 f"and has {len(copy.keys() - data)} more")
 
 
+def _restore(spare, archive):
+    """A node that has lost its disk begins its latest history empty, and that history has to be named."""
+    failure = operations.ctl(spare, "restore", "--from", archive)
+    latest = re.search(r"history (\d+) was begun", failure or "")
+    return operations.ctl(spare, "restore", "--from", archive, "--history", latest[1]) if latest else failure
+
+
 def check_backups(deployment, node):
     """Stops the node."""
     data = _lasting(_read(deployment, [node])[node])
@@ -117,5 +124,4 @@ def check_backups(deployment, node):
         if not node.stop():
             report.abort("operation", f"{node} does not stop")
         if deployment.setup["archive"]:
-            _check_backup(deployment, "archive", ARCHIVE_HOST, data,
-                          lambda spare: operations.ctl(spare, "restore", "--from", deployment.archive_of(node.host)))
+            _check_backup(deployment, "archive", ARCHIVE_HOST, data, lambda spare: _restore(spare, deployment.archive_of(node.host)))

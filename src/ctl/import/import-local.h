@@ -64,7 +64,7 @@ struct import {
 	char address[LOGIN_ADDRESS_MAX];
 	struct client *server;
 	struct import_cluster *cluster; /* NULL: the import stays with one server */
-	/* It is a member of a cluster without primaries, whose peers take writes during an import. */
+	/* It is in a cluster without primaries, so its peers take writes during an import. */
 	bool has_other_writers;
 	uint64_t token; /* of the lease in a cluster; 0: none yet */
 	uint64_t databases;

@@ -197,8 +197,8 @@ static bool identify_as_import(struct import *im)
 		if (memmem(answer->data, answer->len, refusals[i], strlen(refusals[i])))
 			return import_fail(
 				im, EX_NOPERM,
-				"this import needs the command CRDT.IMPORT; allow it for "
-				"the user, and do not rename it: %.*s",
+				"this import needs the command CRDT.IMPORT; give the user "
+				"+crdt.import +config|set, and do not rename it: %.*s",
 				(int)answer->len - 3, answer->data + 1);
 	}
 	return true;

@@ -1,4 +1,4 @@
-/* Non-blocking sockets with an output buffer. Only address_resolve() and address_connect() block. */
+/* Non-blocking sockets with buffered output. Only address_resolve() and address_connect() block. */
 #ifndef BULKHEAD_CTL_SHADOW_WIRE_H
 #define BULKHEAD_CTL_SHADOW_WIRE_H
 
