@@ -694,6 +694,7 @@ EXTRA_DIST += \
 	tests/process/test_holds.py \
 	tests/process/test_leaks.py \
 	tests/process/test_peer_subscribers.py \
+	tests/process/test_promoted_master.py \
 	tests/process/test_protective_settings.py \
 	tests/process/test_shard_repair.py \
 	tests/process/test_shared_reads.py \

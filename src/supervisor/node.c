@@ -176,6 +176,7 @@ void node_stop(struct supervisor *sup)
 		return;
 	}
 	sup->is_stopping = true;
+	follower_file_tick(sup);
 	operations_review(sup);
 	log_info("stopping: the proxies finish their requests first");
 	if (s->appendonly && !logswitch_has_all(sup) && !upgrade_is_stopping(&sup->upgrade))
@@ -400,7 +401,7 @@ static void on_tick(struct ev_loop *loop, ev_timer *w, int events)
 	audit_log_flush();
 	member_file_retry();
 	unsent_files_tick();
-	follower_file_retry();
+	follower_file_tick(sup);
 	cluster_command_tick(sup);
 	settings_sync_tick(sup);
 	if (sup->has_gossip) {

@@ -5,6 +5,7 @@
 
 #include "bulkhead/base/log.h"
 #include "bulkhead/ipc/export.h"
+#include "bulkhead/ipc/follower.h"
 #include "feed/cuts.h"
 #include "feed/link.h"
 #include "feed/roster.h"
@@ -171,6 +172,8 @@ static bool refuse(struct link *l)
 		link_drop(l, "%s", r->problem);
 	else if (loader_is_active())
 		link_drop(l, "this node is loading its own master's data");
+	else if (proxy.settings.replicaof[0] && proxy.clock->follower.state != FOLLOWER_CONNECTED)
+		link_drop(l, "this node has no link to its own master, so its data may be old");
 	return l->client == NULL;
 }
 

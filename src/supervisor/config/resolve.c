@@ -143,6 +143,19 @@ static bool refuse_conflict(const struct config_inputs *in, struct config_outcom
 	return id < 0;
 }
 
+/* A file from a template names the roles as they were before any failover. Obeying it would erase a
+ * promoted master's writes, or make a second master of a replica. */
+static void keep_role(const struct config_inputs *in, struct config_outcome *out)
+{
+	const enum settings_id id = SETTING_ID_replicaof;
+
+	if (config_differs(in->base.settings, in->files.settings, id) &&
+	    config_differs(in->running.settings, in->files.settings, id))
+		buf_append_str(&out->warnings, "replicaof: a reload does not change the server's "
+					       "role or master; use REPLICAOF\n");
+	config_copy_setting(&out->settings, in->running.settings, id);
+}
+
 static bool resolve_settings(const struct config_inputs *in, struct config_outcome *out)
 {
 	const struct settings *running = in->running.settings;
@@ -150,7 +163,9 @@ static bool resolve_settings(const struct config_inputs *in, struct config_outco
 
 	*s = *in->files.settings;
 	for (enum settings_id id = 0; id < SETTINGS_COUNT; id++) {
-		if (config_differs(in->base.settings, running, id))
+		if (id == SETTING_ID_replicaof && in->event == CONFIG_RELOAD)
+			keep_role(in, out);
+		else if (config_differs(in->base.settings, running, id))
 			merge_setting(in, id, s, &out->warnings);
 	}
 	if (in->event == CONFIG_RELOAD)

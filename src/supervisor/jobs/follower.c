@@ -48,6 +48,7 @@ struct follower {
 	ev_timer stop;
 	unsigned stop_step; /* 0: it is not being stopped */
 	bool is_change_waiting, has_forked_master;
+	bool is_held;              /* the master may lack this server's writes: follower_file.c */
 	bool is_outdated;          /* a shard has lost writes that this process takes for applied */
 	bool asks_to_load;         /* this process waits for the answer */
 	unsigned retries, resyncs; /* failures in a row, before and after the master forked */
@@ -318,7 +319,7 @@ void follower_turn(struct supervisor *sup, bool are_settings_changing)
 	if (has_lost_writes(f) && sup->settings.replicaof[0])
 		forget_offset(f);
 	if (f->child.pid != 0 || !sup->settings.replicaof[0] || sup->loader || sup->is_stopping ||
-	    are_settings_changing || clock_mono_ms() < f->start_at_ms)
+	    f->is_held || are_settings_changing || clock_mono_ms() < f->start_at_ms)
 		return;
 	err = start(f);
 	if (err != 0)
@@ -338,7 +339,15 @@ void follower_open(struct supervisor *sup)
 	sup->follower = f;
 	/* An earlier supervisor's follower has ended with it. Its offset stays with the memory. */
 	set_state(f, FOLLOWER_NONE);
-	follower_file_restore(sup);
+	f->is_held = !follower_file_restore(sup);
+	if (!f->is_held)
+		return;
+	snprintf(f->why, sizeof(f->why),
+		 "this server was promoted and has had replicas, but its former master was not "
+		 "among them; run REPLICAOF NO ONE to keep the data, and then REPLICAOF %s only to "
+		 "replace it",
+		 sup->settings.replicaof);
+	log_warn("replica: not connecting: %s", f->why);
 }
 
 /* ---- settings ------------------------------------------------------------------------------- */
@@ -371,7 +380,7 @@ void follower_note_master(struct supervisor *sup)
 		log_warn("replica: promoted with the incomplete data of an interrupted full sync");
 		words(sup)->is_partial = false;
 	}
-	follower_file_note_master(sup);
+	follower_file_note_role(sup);
 }
 
 void follower_settings_changed(struct supervisor *sup, const struct settings *old)
@@ -387,6 +396,7 @@ void follower_settings_changed(struct supervisor *sup, const struct settings *ol
 		f->start_at_ms = f->retries = f->resyncs = 0;
 	if (!has_new_master)
 		return;
+	f->is_held = false;
 	f->why[0] = '\0';
 	n->lag_bytes = n->skipped = n->heard_ms = n->down_since_ms = 0;
 	follower_note_master(sup);

@@ -1,10 +1,22 @@
-/* The file has up to three lines:
+/* A configuration can be older than the last failover, or newer: a template still names the first
+ * master, while a Helm chart names the current one. Following a master replaces the data, and
+ * ignoring a current one makes a second master. So a promoted server remembers the masters that it
+ * has left, until they have copied its data. At a start with replicaof, it then does this:
+ *
+ *   the configured master   the server had a replica   it starts as
+ *   is not remembered       either                     a replica of that master
+ *   is remembered           no                         a master: nothing can have replaced it
+ *   is remembered           yes                        a replica that does not connect
+ *
+ * A start that takes over the memory of a promoted server stays a master. The file's lines are:
  *
  *   partial          The data is half of a full sync. This is durable before the flush, and stays
  *                    until the WAL has all new data.
- *   from HOST PORT   The master of that sync. A start without replicaof completes it from there.
- *   left HOST PORT   REPLICAOF has left the configured master. A start must not follow it again,
- *                    which would erase every write since the cutover.
+ *   from HOST PORT   The server is a replica. A start without replicaof completes partial data
+ *                    from there.
+ *   master           The server is a promoted master.
+ *   left HOST PORT   A remembered master.
+ *   followed         The server has had a replica since its promotion.
  *
  * Older releases know only a single line, and stop reading at a NUL. So one follows `partial`.
  */
@@ -14,19 +26,76 @@
 #include <stdio.h>
 #include <string.h>
 #include <sysexits.h>
+#include <unistd.h>
 
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/io.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/base/replicaof.h"
+#include "bulkhead/feed/reader.h"
 #include "bulkhead/ipc/follower.h"
 
 #include "disk/state_file.h"
+#include "systemd/fdstore.h"
 
 #define FILE_NAME FOLLOWER_FILE_NAME
 
-enum { FILE_BYTES_MAX = 1024 };
+enum {
+	FILE_BYTES_MAX = 4096,
+	LEFT_MAX = 8,
+	ADDRESS_BYTES = sizeof(((struct settings *)0)->replicaof),
+};
+
+static struct {
+	char master[ADDRESS_BYTES];         /* the one that it follows, or "" */
+	char left[LEFT_MAX][ADDRESS_BYTES]; /* the oldest first */
+	unsigned left_count;
+	bool is_followed;
+} role;
+
+static unsigned find_left(const char *address)
+{
+	unsigned i = 0;
+
+	while (i < role.left_count && strcmp(role.left[i], address) != 0)
+		i++;
+	return i;
+}
+
+/* Returns false if the address was not remembered. */
+static bool forget_left(const char *address)
+{
+	const unsigned i = find_left(address);
+
+	if (i == role.left_count)
+		return false;
+	memmove(role.left[i], role.left[i + 1], (size_t)(--role.left_count - i) * ADDRESS_BYTES);
+	return true;
+}
+
+/* A full list keeps its oldest entries, because a template names the first master. */
+static void remember_left(const char *address)
+{
+	if (!address[0] || find_left(address) < role.left_count)
+		return;
+	role.left_count -= role.left_count == LEFT_MAX;
+	snprintf(role.left[role.left_count++], ADDRESS_BYTES, "%s", address);
+}
+
+static bool is_promoted(void)
+{
+	return !role.master[0] && (role.left_count > 0 || role.is_followed);
+}
+
+/* `master` is "" for none. */
+static void set_master(const char *master)
+{
+	remember_left(role.master);
+	snprintf(role.master, sizeof(role.master), "%s", master);
+	forget_left(master);
+	role.is_followed &= !master[0];
+}
 
 static void (*on_partial_noted)(struct supervisor *sup, bool is_recorded);
 
@@ -50,15 +119,18 @@ static struct state_file file = { .name = FILE_NAME,
 
 static void save(const struct supervisor *sup, bool is_partial)
 {
-	const char *configured = sup->given_settings.replicaof;
 	struct buf text = { 0 };
 
 	if (is_partial)
 		buf_append(&text, FOLLOWER_FILE_PARTIAL, sizeof(FOLLOWER_FILE_PARTIAL));
-	if (is_partial && sup->settings.replicaof[0])
-		buf_printf(&text, "from %s\n", sup->settings.replicaof);
-	if (configured[0] && strcmp(configured, sup->settings.replicaof) != 0)
-		buf_printf(&text, "left %s\n", configured);
+	if (role.master[0])
+		buf_printf(&text, "from %s\n", role.master);
+	if (is_promoted() && !sup->settings.replicaof[0])
+		buf_append_str(&text, "master\n");
+	for (unsigned i = 0; i < role.left_count; i++)
+		buf_printf(&text, "left %s\n", role.left[i]);
+	if (role.is_followed)
+		buf_append_str(&text, "followed\n");
 	state_file_take(&file, &text);
 }
 
@@ -69,17 +141,48 @@ void follower_file_note_partial(const struct supervisor *sup,
 	save(sup, true);
 }
 
-void follower_file_retry(void)
-{
-	state_file_retry(&file);
-}
-
 void follower_file_note_master(const struct supervisor *sup)
 {
 	if (sup->is_dir_read_only)
 		return;
 	on_partial_noted = NULL;
 	save(sup, sup->segments.clock_map->follower.is_partial);
+}
+
+void follower_file_note_role(const struct supervisor *sup)
+{
+	set_master(sup->settings.replicaof);
+	follower_file_note_master(sup);
+}
+
+/* Returns true if a replica has changed what the file should say. One without a port, such as an
+ * import, cannot be promoted. */
+static bool note_replicas(const struct supervisor *sup)
+{
+	const struct proxypage *pages[BH_PROXIES_MAX];
+	const struct feed_node node = { .proxies = pages, .proxy_count = sup->proxies };
+	char address[FEED_HOST_MAX + sizeof(" 4294967295")];
+	struct feed_replica r;
+	bool has_changed = false;
+
+	for (uint32_t i = 0; i < sup->proxies; i++)
+		pages[i] = sup->segments.proxy[i].page_map;
+	for (unsigned at = 0; feed_next_replica(&node, &at, &r);) {
+		if (r.state < FEED_COPYING || r.port == 0)
+			continue;
+		snprintf(address, sizeof(address), "%s %u", r.host, r.port);
+		has_changed |=
+			(r.state == FEED_ONLINE && forget_left(address)) || !role.is_followed;
+		role.is_followed = true;
+	}
+	return has_changed;
+}
+
+void follower_file_tick(const struct supervisor *sup)
+{
+	if (is_promoted() && note_replicas(sup))
+		follower_file_note_master(sup);
+	state_file_retry(&file);
 }
 
 static void resume_sync(struct supervisor *sup, const char *from)
@@ -98,42 +201,76 @@ static void resume_sync(struct supervisor *sup, const char *from)
 	snprintf(sup->settings.replicaof, sizeof(sup->settings.replicaof), "%s", from);
 }
 
-void follower_file_restore(struct supervisor *sup)
+/* Fills `role` and the flags. A missing file is like an empty one. */
+static void read_file(const struct supervisor *sup, bool *ret_is_partial, bool *ret_was_master)
 {
-	char *master = sup->settings.replicaof, *rest = NULL;
-	const char *from = "";
 	struct buf text = { 0 };
 	const int err = io_read_file(FILE_NAME, FILE_BYTES_MAX, &text);
-	bool is_partial;
+	char *rest = NULL;
 
-	file.arg = sup;
-	sup->segments.clock_map->follower.is_partial = false;
-	if (err == -ENOENT)
-		return;
-	if (err != 0)
+	if (err != 0 && err != -ENOENT)
 		fatal(EX_IOERR, "cannot read %s/" FILE_NAME ": %s", sup->dir, strerror(-err));
 	for (size_t i = 0; i < text.len; i++) {
 		if (text.data[i] == '\0')
 			text.data[i] = '\n';
 	}
 	buf_append(&text, "", 1);
-	is_partial = strncmp(text.data, FOLLOWER_FILE_PARTIAL, strlen(FOLLOWER_FILE_PARTIAL)) == 0;
+	*ret_is_partial =
+		strncmp(text.data, FOLLOWER_FILE_PARTIAL, strlen(FOLLOWER_FILE_PARTIAL)) == 0;
+	*ret_was_master = false;
 	for (char *line = strtok_r(text.data, "\n", &rest); line;
 	     line = strtok_r(NULL, "\n", &rest)) {
 		if (strncmp(line, "from ", 5) == 0)
-			from = line + 5;
-		if (strncmp(line, "left ", 5) != 0 || strcmp(line + 5, master) != 0)
-			continue;
-		log_warn("replicaof %s is ignored, because REPLICAOF has left that master; remove "
-			 "the setting, or run REPLICAOF %s to replace the data with the master's",
-			 master, master);
-		memset(master, 0, sizeof(sup->settings.replicaof));
+			snprintf(role.master, sizeof(role.master), "%s", line + 5);
+		if (strncmp(line, "left ", 5) == 0)
+			remember_left(line + 5);
+		role.is_followed |= strcmp(line, "followed") == 0;
+		*ret_was_master |= strcmp(line, "master") == 0;
 	}
+	buf_free(&text);
+}
+
+/* Applies the table above to a promoted server. Returns false if it must not connect. */
+static bool choose_role(struct supervisor *sup, bool was_master)
+{
+	const char *configured = sup->given_settings.replicaof;
+	const bool is_remembered = find_left(configured) < role.left_count;
+
+	if (!(sup->is_adopted && was_master) && (!is_remembered || role.is_followed)) {
+		memcpy(sup->settings.replicaof, configured, ADDRESS_BYTES);
+		return !is_remembered;
+	}
+	log_warn("replicaof %s is ignored, because REPLICAOF has left that master; remove the "
+		 "setting, or run REPLICAOF %s to replace the data with the master's",
+		 configured, configured);
+	memset(sup->settings.replicaof, 0, ADDRESS_BYTES);
+	return true;
+}
+
+bool follower_file_restore(struct supervisor *sup)
+{
+	const char *configured = sup->given_settings.replicaof;
+	char *master = sup->settings.replicaof;
+	const bool has_data = sup->is_adopted || sup->settings.appendonly || sup->loader;
+	bool is_partial, was_master, may_connect = true;
+
+	file.arg = sup;
+	read_file(sup, &is_partial, &was_master);
+	/* After a crash, `master` is what the last REPLICAOF has set. */
+	if (is_promoted() && has_data && configured[0] &&
+	    (!master[0] || strcmp(master, configured) == 0))
+		may_connect = choose_role(sup, was_master);
+	else if (role.master[0] && fdstore_is_from_upgrade() &&
+		 !cluster_mode(&sup->settings).is_member)
+		memcpy(master, role.master, ADDRESS_BYTES);
 	/* An RDB file never holds half a dataset, so a master may start from one. */
 	is_partial &= master[0] || sup->is_adopted || (sup->settings.appendonly && !sup->loader);
 	if (is_partial && !master[0])
-		resume_sync(sup, from);
-	buf_free(&text);
+		resume_sync(sup, role.master);
 	sup->segments.clock_map->follower.is_partial = is_partial;
-	follower_file_note_master(sup);
+	if (may_connect)
+		set_master(master);
+	if (master[0] || access(FILE_NAME, F_OK) == 0)
+		follower_file_note_master(sup);
+	return may_connect;
 }
