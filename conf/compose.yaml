@@ -1,5 +1,6 @@
 # One durable node with a password; see docs/operate/CONTAINERS.md. From the top of the source tree:
-#   openssl rand -out conf/password -hex 32
+#   (umask 077; openssl rand -out conf/password -hex 32)
+#   sudo chown 999 conf/password
 #   docker compose -f conf/compose.yaml up --build --detach --wait
 name: bulkhead
 

@@ -74,7 +74,7 @@ static int write_file(struct escrow *e, int fd)
 int escrow_save(struct escrow *e, int dir_fd)
 {
 	(void)unlinkat(dir_fd, NEW_NAME, 0);
-	int fd = openat(dir_fd, NEW_NAME, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0640);
+	int fd = openat(dir_fd, NEW_NAME, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
 	if (fd < 0)
 		return -errno;
 	int err = write_file(e, fd);

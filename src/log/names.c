@@ -45,7 +45,7 @@ void log_dated_name(char name[LOG_NAME_BYTES], const char *prefix, uint64_t ms)
 
 int log_open_name(int dir_fd, const char *name, int flags)
 {
-	int fd = openat(dir_fd, name, flags | O_CLOEXEC | O_NOFOLLOW | O_NOCTTY, 0640);
+	int fd = openat(dir_fd, name, flags | O_CLOEXEC | O_NOFOLLOW | O_NOCTTY, 0600);
 	return fd < 0 ? -errno : fd;
 }
 

@@ -61,6 +61,8 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/config/resolve.h \
 	src/supervisor/config/resolve_user.c \
 	src/supervisor/config/resolve_user.h \
+	src/supervisor/config/secret_files.c \
+	src/supervisor/config/secret_files.h \
 	src/supervisor/config/settings_blob.c \
 	src/supervisor/config/settings_blob.h \
 	src/supervisor/config/settings_sync.c \

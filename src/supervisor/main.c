@@ -44,6 +44,7 @@
 #include "config/overrides.h"
 #include "config/password.h"
 #include "config/replicated_users.h"
+#include "config/secret_files.h"
 #include "config/settings_sync.h"
 #include "crossshard/tickets.h"
 #include "databases.h"
@@ -265,6 +266,7 @@ static void create_node(struct supervisor *sup)
 	datadir_write_pid(sup);
 	unit_link_dir(sup);
 	overrides_save(sup);
+	secret_files_check(sup);
 }
 
 int main(int argc, char **argv, char **envp)

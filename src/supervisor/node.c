@@ -30,6 +30,7 @@
 #include "cluster/registers.h"
 #include "config/dropped_edits.h"
 #include "config/overrides.h"
+#include "config/secret_files.h"
 #include "config/settings_sync.h"
 #include "config/users_file.h"
 #include "config/users_wait.h"
@@ -398,6 +399,7 @@ static void on_tick(struct ev_loop *loop, ev_timer *w, int events)
 	search_reconcile(sup);
 	disk_tick(elapsed_ms < 2 * TICK_MS ? elapsed_ms : 2 * TICK_MS);
 	overrides_retry();
+	secret_files_tick(sup);
 	audit_log_flush();
 	member_file_retry();
 	unsent_files_tick();

@@ -118,7 +118,8 @@ def test_mistakes_lose_no_data(start, master):
     assert "use REPLICAOF" in wire.error("CONFIG", "SET", "slaveof", f"127.0.0.1 {master.port}")
     assert "expected a host" in wire.error("REPLICAOF", "a/b", 1)
     fails_with("Connection refused", "127.0.0.1", harness.free_port())
-    fails_with("not supported", "127.0.0.1", replica.port)
+    assert wire("REPLICAOF", "127.0.0.1", replica.port) == "OK"
+    await_event("it refuses itself", lambda: "no link to its own master" in replica.log(), every=0.02)
     with fake_source(rdb_file(key(b"a"))[:-1] + b"?") as url:
         fails_with("checksum", "127.0.0.1", url.rpartition(":")[2])
     wire("CONFIG", "SET", "masteruser", "copier", "masterauth", "hunter2")

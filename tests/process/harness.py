@@ -296,6 +296,7 @@ class Cluster:
                    "--dir", str(self.directory)]
         if self.config:
             path = self.directory / "bulkhead.conf"
+            path.touch(0o640)  # it may have a password
             path.write_text(self.config)
             command += ["--config", str(path)]
         for name, value in self.settings.items():

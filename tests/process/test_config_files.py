@@ -131,12 +131,34 @@ def test_utf16_is_named(check, tmp_path):
 
 @pytest.mark.parametrize("text, warning", [
     ("requirepass = hunter\nuser = default on nopass +@all", "requirepass has no effect"),
-    ("requirepass = hunter # production", ":1: what looks like a comment"),
     ("requirepass =\u00a0hunter", ":1: the value of requirepass contains a no-break space"),
 ])
 def test_a_doubtful_password_warns(check, text, warning):
     code, output = check(text)
     assert code == 0 and warning in output and "hunter" not in output
+
+
+@pytest.mark.parametrize("text, cause", [
+    *((line, "a comment must be on its own line") for line in (
+        "dir = /data # fast disk", "dir = /data\t; fast disk", 'dir = "/data" #fast', 'dir = "/data" # "fast"', "logfile = #none",
+        "port = 7000 # clients",
+        "requirepass = hunter # production", "requirepass = # hunter")),
+    ("dir = '/data'", "single quotes"), ("requirepass = 'hunter'", "single quotes"),
+    ('dir = "/data', "the quotes are"), ("dir = \u201c/data\u201d", "the quotes are"), ("dir =\u00a0/data", "the value contains a no-break"),
+])
+def test_a_value_that_reads_in_two_ways_is_refused(check, text, cause):
+    code, output = check(text)
+    assert code == 78 and f":1: {text.split()[0]}: {cause}" in output and "hunter" not in output
+
+
+def test_a_password_may_look_like_a_comment(make_cluster):
+    node = make_cluster(shards=1, config="masterauth = #pass#1;\n")
+    assert node.client().config_get("masterauth") == {"masterauth": "#pass#1;"}
+    for password in "pass #1", "# 1", "'pass'":
+        node.client().config_set("masterauth", password)
+        node.client().config_rewrite()
+        node.ctl("reload")
+        assert node.client().config_get("masterauth") == {"masterauth": password}
 
 
 def test_a_quoted_value_does_not_warn(check):

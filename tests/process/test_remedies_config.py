@@ -19,8 +19,8 @@ MONITORS = "sentinel monitor a 127.0.0.1 6379 2\nsentinel monitor b 127.0.0.1 63
 # The lines that stay, a mistake, the advice, and what the advice makes of the mistake.
 CASES = [
     ("", "[server] hz = 11", "put each setting on its own line", "[server]\nhz = 11"),
-    ("", "requirepass = pw # note", "move it to its own line", "# note\nrequirepass = pw"),
-    ("", "requirepass = pw # note", "or quote the value", 'requirepass = "pw # note"'),
+    ("", "requirepass = pw # note", "on its own line; move it", "# note\nrequirepass = pw"),
+    ("", "requirepass = pw # note", "in double quotes", 'requirepass = "pw # note"'),
     ("", "requirepass pw # note", "a comment must be on its own line", "# note\nrequirepass pw"),
     ("", "requirepass two words", "quote it", 'requirepass "two words"'),
     ("hz 9\n", "timeout = 1", "use one of the two", "timeout 1"),

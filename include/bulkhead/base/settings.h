@@ -157,8 +157,9 @@ struct settings {
 	uint8_t sources[SETTINGS_COUNT]; /* all that name the setting; 0: it has its default */
 	uint8_t reading;                 /* the source that is being applied, or 0 */
 	char password_record[96];        /* see supervisor/config/password.c */
-	bool is_from_redis;              /* a redis.conf, or redis-server's options for saving */
-	bool has_user_options;           /* --user or --include has defined a user */
+	char secret_files[2048]; /* the paths that secrets were read from, one on each line */
+	bool is_from_redis;      /* a redis.conf, or redis-server's options for saving */
+	bool has_user_options;   /* --user or --include has defined a user */
 };
 
 enum settings_flag {
@@ -382,14 +383,14 @@ bool settings_rewrite(const struct settings *s, const char *text, size_t len, st
 		      char reason[SETTINGS_REASON_MAX]);
 
 /*
- * Rewrites the file `path` that way, in one atomic step that keeps its owner and mode. `users`,
- * lines "user NAME RULES", take the place of those it has; NULL: these stay. Supervisor only; may
- * block on the disk.
+ * Rewrites the file `path` that way, in one atomic step that keeps its owner and mode, except that
+ * a file with secrets is closed to other users. `users`, lines "user NAME RULES", take the place of
+ * those it has; NULL: these stay. Supervisor only; may block on the disk.
  */
 bool settings_rewrite_file(const struct settings *s, const struct buf *users, const char *path,
 			   char reason[SETTINGS_REASON_MAX]);
-/* Gives the file `path` this content in such a step; a new one is readable for its owner only.
- * Returns 0 or a negative errno. */
+/* Gives the file `path` this secret content in such a step; a new one is readable for its owner
+ * only. Returns 0 or a negative errno. */
 int settings_replace_file(const char *path, const struct buf *text);
 
 /* The value of `save`: after so many seconds, if there were so many changes. */

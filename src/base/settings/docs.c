@@ -205,8 +205,8 @@ static void put_default(FILE *out, const struct settings_row *row)
 
 static const char *const format_paragraphs[] = {
 	"Each line is a [section], NAME = VALUE, or a comment starting with # or ;. "
-	"Comments must be on their own line, because a value extends to the end of the "
-	"line. Double quotes preserve leading and trailing spaces.",
+	"Comments must be on their own line. Put a value in double quotes if it begins or "
+	"ends with a space, or has a space before # or ;.",
 	"Sections only group the lines. A setting means the same in any section, and may be "
 	"given once in a file.",
 	"A file whose first setting has no equals sign is read in the syntax of redis.conf "

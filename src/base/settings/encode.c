@@ -6,11 +6,13 @@
 
 #include <string.h>
 
-/* A blank at an end would be lost, and outer quotes would be taken off. */
+/* A blank at an end would be lost, and outer quotes would be taken off. A file would be refused
+ * for what looks like a comment, other quotes or a no-break space. */
 static bool needs_quotes(const struct settings_row *row, const char *value, size_t len)
 {
 	return row->kind == KIND_STRING && len > 0 &&
-	       (strchr(" \t\v\f\"", value[0]) || strchr(" \t\v\f", value[len - 1]));
+	       (strchr(" \t\v\f\"'", value[0]) || strchr(" \t\v\f", value[len - 1]) ||
+		strpbrk(value, "#;\xa0\xe2"));
 }
 
 void settings_format_line(const struct settings *s, enum settings_id id, struct buf *out)

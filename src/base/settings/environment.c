@@ -154,6 +154,8 @@ static void apply_variable(struct settings *s, const struct variable *v, const c
 		log_info("the variable %.*s has no effect in Bulkhead", v->text_name_len, v->text);
 	else
 		warn_about_invisible(v, value);
+	if (v->is_file && settings_has_secret(s, v->directive.id))
+		settings_note_secret_file(s, path);
 	if (v->directive.id >= 0) /* also if its value is refused */
 		s->sources[v->directive.id] |= SETTING_FROM_ENVIRONMENT;
 	settings_wipe_buf(&text);

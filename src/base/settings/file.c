@@ -4,9 +4,9 @@
  * Sections only group lines for the reader: names are unique, so any setting may be in any section.
  *
  * Two things differ from what inih does by default, so that any value can be written: a comment has
- * a line of its own (a ';' behind a value belongs to the value), and a value never continues on the
- * next line. A value may stand in double quotes, which keeps blanks at its ends; between the outer
- * quotes nothing is special.
+ * a line of its own, and a value never continues on the next line. A value may stand in double
+ * quotes, which keeps blanks at its ends; between the outer quotes nothing is special. Outside them
+ * a file must not have what looks like a comment: it could as well be a part of a password or path.
  *
  * A malformed line can have a password anywhere in it, so errors quote at most one word of a name
  * or value, and only where that word is unlikely to be a password.
@@ -28,6 +28,7 @@
 
 #define LINE_MAX_BYTES SETTINGS_LINE_MAX
 #define BLANKS " \t\v\f"
+#define CURLY_QUOTE "\xe2\x80\x9c"
 
 void settings_report(struct settings_parse *p, const char *fmt, ...)
 {
@@ -135,19 +136,70 @@ void settings_report_bad_value(struct settings_parse *p, const struct settings_r
 				value[shown] ? "..." : "", row->name, reason);
 }
 
-/* Valid, but probably not what was meant. A value in quotes is taken as intended. */
-static void warn_about_value(const struct settings_parse *p, const char *name, const char *value)
+static bool has_comment(const char *value, bool is_secret)
 {
-	if (value[0] == '"' && value[strlen(value) - 1] == '"')
-		return;
-	if (strstr(value, LINES_NO_BREAK_SPACE))
+	for (const char *at = value; (at = strpbrk(at, "#;")); at++) {
+		/* A password may begin with these characters. */
+		if (at > value ? strchr(BLANKS, at[-1]) != NULL
+			       : !is_secret || strchr(BLANKS, at[1]))
+			return true;
+	}
+	return false;
+}
+
+/* Returns NULL, or why the value can be read in two ways. */
+static const char *find_ambiguity(const char *value, bool is_secret)
+{
+	static const char comment[] = "a comment must be on its own line; move it";
+	const size_t len = strlen(value);
+	const bool is_enclosed = len >= 2 && value[0] == value[len - 1];
+
+	if (is_enclosed && value[0] == '"')
+		return !is_secret && has_comment(strchr(value + 1, '"'), false) ? comment : NULL;
+	if (has_comment(value, is_secret))
+		return comment;
+	if (is_enclosed && value[0] == '\'')
+		return "single quotes do not quote; remove them";
+	if (value[0] == '"' || strncmp(value, CURLY_QUOTE, strlen(CURLY_QUOTE)) == 0)
+		return "the quotes are curly or unbalanced; correct them";
+	if (!is_secret && strstr(value, LINES_NO_BREAK_SPACE))
+		return "the value contains a no-break space (U+00A0); remove it";
+	return NULL;
+}
+
+/* Reports such a value, and returns false then. */
+static bool is_unambiguous(struct settings_parse *p, const struct settings_row *row,
+			   const char *value)
+{
+	const char *cause = find_ambiguity(value, (row->flags & SETTING_SENSITIVE) != 0);
+
+	if (cause)
+		settings_report(p, "%s: %s, or put all that belongs to the value in double quotes",
+				row->name, cause);
+	else if (value[0] != '"' && strstr(value, LINES_NO_BREAK_SPACE))
 		log_warn("%s:%d: the value of %s contains a no-break space (U+00A0)", p->source,
-			 p->line, name);
-	if (strstr(value, " #") || strstr(value, "\t#") || strstr(value, " ;") ||
-	    strstr(value, "\t;"))
-		log_warn("%s:%d: what looks like a comment is part of the value of %s; move it to "
-			 "its own line, or quote the value",
-			 p->source, p->line, name);
+			 p->line, row->name);
+	return !cause;
+}
+
+bool settings_has_secret(const struct settings *s, int id)
+{
+	return id >= 0 && (settings_rows[id].flags & SETTING_SENSITIVE) &&
+	       id != SETTING_ID_masteruser && id != SETTING_ID_rename_command &&
+	       *(const char *)settings_field_const(s, &settings_rows[id]) != '\0';
+}
+
+void settings_note_secret_file(struct settings *s, const char *path)
+{
+	const size_t used = strlen(s->secret_files), len = strlen(path);
+	struct text_line line;
+
+	for (const char *at = s->secret_files; lines_next(&at, s->secret_files + used, &line);) {
+		if (line.len == len && memcmp(line.start, path, len) == 0)
+			return;
+	}
+	if (used + len + 2 <= sizeof(s->secret_files))
+		sprintf(s->secret_files + used, "%s\n", path);
 }
 
 /* Could `name` in `section` be short for `other`, as port in [tls] or in [monitoring] could? */
@@ -189,9 +241,11 @@ static int take_pair(void *arg, const char *section, const char *name, const cha
 	struct settings_parse *p = arg;
 	int id = settings_find(name, strlen(name));
 	const struct settings_row *row = &settings_rows[id < 0 ? 0 : id];
+	const bool is_user = strcasecmp(name, "user") == 0;
+	const bool is_file = p->users != NULL; /* otherwise a message between processes */
 	char reason[SETTINGS_REASON_MAX], plain[LINE_MAX_BYTES];
 
-	if (strcasecmp(name, "user") == 0) {
+	if (is_user) {
 		unquote(value, plain);
 		take_user(p, plain);
 		p->after_secret = p->line + 1;
@@ -201,14 +255,15 @@ static int take_pair(void *arg, const char *section, const char *name, const cha
 		settings_report(p, "setting '%s' was already set in line %d", name, p->line_of[id]);
 	} else {
 		p->line_of[id] = p->line;
-		if (p->users) { /* a file, not a message between processes */
+		if (is_file)
 			warn_about_section(p, row, section);
-			warn_about_value(p, row->name, value);
-		}
 		unquote(value, plain);
-		if (!settings_set_row(p->s, (enum settings_id)id, plain, reason))
+		if ((!is_file || is_unambiguous(p, row, value)) &&
+		    !settings_set_row(p->s, (enum settings_id)id, plain, reason))
 			settings_report_bad_value(p, row, plain, reason);
 	}
+	if (is_file && (is_user ? strpbrk(value, ">#") != NULL : settings_has_secret(p->s, id)))
+		settings_note_secret_file(p->s, p->source);
 	if (id >= 0 && (row->flags & SETTING_SENSITIVE))
 		p->after_secret = p->line + 1;
 	return 1;

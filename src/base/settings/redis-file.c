@@ -294,6 +294,10 @@ static void take_words(struct redis_parse *r, struct settings_words *w)
 		include(r, next_word(name));
 	else
 		take_directive(r, &d, w);
+	if (is_user ? memchr(w->text.data, '>', w->text.len) ||
+			      memchr(w->text.data, '#', w->text.len)
+		    : settings_has_secret(p->s, d.id))
+		settings_note_secret_file(p->s, p->source);
 	if (is_user || strcasestr(name, "auth") ||
 	    (d.id >= 0 && (settings_rows[d.id].flags & SETTING_SENSITIVE)))
 		p->after_secret = p->line + 1;

@@ -13,10 +13,11 @@
 #include "bulkhead/base/newfile.h"
 
 /* Gives the new file the owner and mode of the old one, before it has any content. Only root can
- * give a file away: otherwise it becomes ours, and no other group inherits the old one's access. */
-static int take_over_rights(int fd, const struct stat *old)
+ * give a file away: otherwise it becomes ours, and no other group inherits the old one's access.
+ * Other users lose theirs if the file has secrets. */
+static int take_over_rights(int fd, const struct stat *old, bool has_secrets)
 {
-	mode_t mode = old->st_mode & 07777;
+	mode_t mode = old->st_mode & (has_secrets ? 07770 : 07777);
 	struct stat st;
 
 	if (fchown(fd, old->st_uid, old->st_gid) != 0)
@@ -31,7 +32,7 @@ static int take_over_rights(int fd, const struct stat *old)
 }
 
 /* `path` is absolute and has no symbolic link in it. */
-static int replace_file(const char *path, const struct buf *text)
+static int replace_file(const char *path, const struct buf *text, bool has_secrets)
 {
 	struct newfile f;
 	struct stat old;
@@ -46,7 +47,7 @@ static int replace_file(const char *path, const struct buf *text)
 	if (error != 0)
 		return error;
 	if (!is_new)
-		error = take_over_rights(f.fd, &old);
+		error = take_over_rights(f.fd, &old, has_secrets);
 	if (error == 0)
 		error = io_write_all(f.fd, text->data, text->len);
 	if (error == 0)
@@ -61,7 +62,7 @@ int settings_replace_file(const char *path, const struct buf *text)
 	const char *slash = strrchr(path, '/');
 
 	if (realpath(path, real))
-		return replace_file(real, text);
+		return replace_file(real, text, true);
 	if (errno != ENOENT)
 		return -errno;
 	snprintf(dir, sizeof(dir), "%.*s", slash ? (int)(slash - path) + 1 : 1, slash ? path : ".");
@@ -71,7 +72,7 @@ int settings_replace_file(const char *path, const struct buf *text)
 		return -ENAMETOOLONG;
 	strcat(real, "/");
 	strcat(real, slash ? slash + 1 : path);
-	return replace_file(real, text);
+	return replace_file(real, text, true);
 }
 
 /* The file's text brought up to date. */
@@ -88,6 +89,15 @@ static bool rewrite(const struct settings *s, const struct buf *users, const str
 		explicit_bzero(rest.data, rest.len);
 	buf_free(&rest);
 	return is_good;
+}
+
+static bool has_any_secret(const struct settings *s)
+{
+	int id = 0;
+
+	while (id < SETTINGS_COUNT && !settings_has_secret(s, id))
+		id++;
+	return id < SETTINGS_COUNT;
 }
 
 bool settings_rewrite_file(const struct settings *s, const struct buf *users, const char *path,
@@ -108,7 +118,7 @@ bool settings_rewrite_file(const struct settings *s, const struct buf *users, co
 	else
 		is_good = error == 0 && rewrite(s, users, &old, &text, reason);
 	if (is_good && (old.len != text.len || memcmp(old.data, text.data, old.len) != 0))
-		error = replace_file(real, &text);
+		error = replace_file(real, &text, users || has_any_secret(s));
 	if (error != 0)
 		is_good = settings_refuse(reason, "%.256s: %s", path, strerror(-error));
 	if (old.len > 0)

@@ -27,7 +27,7 @@ struct sentinel_parse {
 	struct settings_parse p;
 	struct buf unused; /* names, each between a space and a comma */
 	int masters;       /* that are monitored and could be this cluster */
-	bool has_other_auth;
+	bool has_other_auth, has_password;
 	char tls_port[SETTINGS_NUMBER_MAX];
 };
 
@@ -165,6 +165,9 @@ static void take_unused(struct sentinel_parse *r, const struct directive *d)
 
 static void take_directive(struct sentinel_parse *r, const struct directive *d)
 {
+	r->has_password |= is_word(d->name, "requirepass") ||
+			   is_word(d->name, "sentinel auth-pass") ||
+			   is_word(d->name, "sentinel sentinel-pass");
 	for (size_t i = 0; i < sizeof(plain) / sizeof(plain[0]); i++) {
 		if (!is_word(d->name, plain[i].name))
 			continue;
@@ -299,6 +302,8 @@ bool settings_apply_sentinel_file(struct settings *s, const char *dir, struct bu
 			   s->sentinel_master_name[0] ? s->sentinel_master_name : "NAME");
 	if (errors->len == errors_before)
 		take_file(&r, &text);
+	if (r.has_password)
+		settings_note_secret_file(s, path);
 	settings_wipe_buf(&text);
 	buf_free(&r.unused);
 	return errors->len == errors_before;

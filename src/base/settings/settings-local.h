@@ -145,6 +145,10 @@ void settings_report_bad_value(struct settings_parse *p, const struct settings_r
 			       const char *value, const char *reason);
 
 bool settings_read_file(const char *path, struct buf *text, char reason[SETTINGS_REASON_MAX]);
+/* Returns true if the setting is a password or a key, and has a value. */
+bool settings_has_secret(const struct settings *s, int id);
+/* Adds the path to s->secret_files, if it fits and is not there. */
+void settings_note_secret_file(struct settings *s, const char *path);
 /* Overwrites and frees text that may hold a secret. */
 void settings_wipe_buf(struct buf *text);
 

@@ -61,7 +61,7 @@ int progress_open(int dir_fd, unsigned shards, int *ret_new_dir, int *ret_fd)
 	dir = log_make_new_dir(dir_fd, shards);
 	if (dir < 0)
 		return dir;
-	fd = openat(dir, PROGRESS_NAME, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0640);
+	fd = openat(dir, PROGRESS_NAME, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
 	if (fd >= 0 && ftruncate(fd, slot_at(shards)) == 0) {
 		*ret_new_dir = dir;
 		*ret_fd = fd;

@@ -81,7 +81,7 @@ static int create_file(int dir, const char *suffix)
 {
 	char name[LOG_NAME_BYTES];
 	log_file_name(name, FIRST_FILE, suffix);
-	int fd = openat(dir, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, 0640);
+	int fd = openat(dir, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, 0600);
 	return fd >= 0 ? fd : -errno;
 }
 

@@ -9,6 +9,12 @@
  *   running user default on nopass ...
  *   end
  *
+ * A secret that has been replaced is needed only to notice an edit, so the file has its SHA-256.
+ * It is in a line that the next one overrides, because earlier releases know no third label:
+ *
+ *   running requirepass replaced-sha256:5e884898...
+ *   running requirepass the-new-one
+ *
  * With many users, the file has a second form, which earlier releases cannot read. Records follow
  * the first part, and that part has no running users: they begin as those of the base. A record has
  * all overridden settings, the users that have changed, and its CRC-32C. Each change appends one,
@@ -47,6 +53,7 @@
 #define FILE_NAME "bulkhead.overrides"
 #define FIRST_LINE "bulkhead-overrides 1"
 #define LAST_LINE "end\n"
+#define REPLACED "replaced-sha256:"
 #define RECORD_END "end %08" PRIx32 "\n"
 
 enum { FILE_BYTES_MAX = 6 * (ACL_TEXT_MAX + SETTINGS_FILE_MAX) };
@@ -84,6 +91,22 @@ static void log_changes(const struct supervisor *sup, const char *event)
 	buf_free(&names);
 }
 
+struct replaced {
+	char text[sizeof(REPLACED) + 2 * HASH_SHA256_SIZE];
+};
+
+static struct replaced replaced_of(const struct settings *s, enum settings_id id)
+{
+	struct replaced replaced = { REPLACED };
+	char value[SETTINGS_VALUE_MAX];
+	uint8_t hash[HASH_SHA256_SIZE];
+
+	hash_sha256(value, settings_get(s, id, value), hash);
+	acl_write_hash(hash, replaced.text + strlen(REPLACED));
+	explicit_bzero(value, sizeof(value));
+	return replaced;
+}
+
 /* ---- writing -------------------------------------------------------------------------------- */
 
 static void encode_side(const struct supervisor *sup, const char *label, const struct settings *s,
@@ -92,7 +115,12 @@ static void encode_side(const struct supervisor *sup, const char *label, const s
 	char scratch[SETTINGS_VALUE_MAX];
 
 	for (enum settings_id id = 0; id < SETTINGS_COUNT; id++) {
-		if (config_is_overridden(&sup->given_settings, &sup->settings, id))
+		if (!config_is_overridden(&sup->given_settings, &sup->settings, id))
+			continue;
+		if (s == &sup->given_settings && (settings_flags(id) & SETTING_SENSITIVE))
+			buf_printf(out, "running %s %s\n", settings_name(id),
+				   replaced_of(s, id).text);
+		else
 			buf_printf(out, "%s %s %s\n", label, settings_name(id),
 				   config_value(s, id, scratch));
 	}
@@ -266,17 +294,32 @@ void overrides_discard(struct supervisor *sup)
 
 /* ---- reading -------------------------------------------------------------------------------- */
 
+/* The base begins with the configured values. If the replaced secret was another one, the base gets
+ * its hash, which differs from the configured and the running value as the secret did. */
+static bool decode_setting(const char *name, const char *value, struct side *side,
+			   struct side *base)
+{
+	const int id = settings_find(name, strlen(name));
+	char reason[SETTINGS_REASON_MAX];
+
+	if (id >= 0 && (settings_flags(id) & SETTING_SENSITIVE) &&
+	    strncmp(value, REPLACED, strlen(REPLACED)) == 0 &&
+	    strcmp(value, replaced_of(&base->settings, id).text) != 0 &&
+	    !settings_set(&base->settings, name, value, reason))
+		return false;
+	return settings_set(&side->settings, name, value, reason);
+}
+
 static bool decode_line(char *line, bool is_of_record, struct side *base, struct side *running)
 {
 	const char *label = strsep(&line, " ");
 	const char *name = strsep(&line, " ");
 	struct side *side = strcmp(label, "base") == 0 ? base : running;
-	char reason[SETTINGS_REASON_MAX];
 
 	if (!line || (side == running && strcmp(label, "running") != 0))
 		return false;
 	if (strcmp(name, "user") != 0)
-		return settings_set(&side->settings, name, line, reason);
+		return decode_setting(name, line, side, base);
 	buf_printf(is_of_record ? &side->patch_lines : &side->user_lines, "user %s\n", line);
 	return !is_of_record || (side == running && strchr(line, ' '));
 }

@@ -34,6 +34,7 @@
 #include "config/overrides.h"
 #include "config/replicated_users.h"
 #include "config/resolve.h"
+#include "config/secret_files.h"
 #include "config/settings_blob.h"
 #include "config/users.h"
 #include "config/users_text.h"
@@ -381,6 +382,8 @@ static void commit(struct settings_sync *sync)
 		overrides_save(sync->sup);
 	else
 		overrides_save_change(sync->sup, &sync->next_users.patch);
+	if (!is_of_users(sync))
+		secret_files_check(sync->sup);
 	certificates_commit(sync->sup);
 	gossip_reconcile(sync->sup);
 	logswitch_turn(sync->sup);

@@ -22,6 +22,7 @@
 #include "config/dropped_edits.h"
 #include "config/overrides.h"
 #include "config/password.h"
+#include "config/secret_files.h"
 #include "config/users_text.h"
 #include "config/users_wait.h"
 #include "disk/disk.h"
@@ -714,6 +715,9 @@ void health_evaluate(struct supervisor *sup, struct health *ret)
 	if (overrides_failure())
 		add(ret, HEALTH_OVERRIDES_UNSAVED, overrides_failure(),
 		    OVERRIDES_UNSAVED "; " OVERRIDES_ADVICE);
+	if (secret_files_exposed()[0])
+		add(ret, HEALTH_SECRET_EXPOSED, secret_files_exposed(),
+		    "every local user may read a file with secrets; run chmod o= on it");
 	check_saves(sup, ret);
 	check_archive(sup, ret);
 	check_master(sup, ret);
