@@ -32,6 +32,7 @@ class Connection:
     def __init__(self, host, seconds):
         self.node, self.seconds = host, seconds
         self.takes_any_error = False
+        self.answers = ANSWERS
         self._input, self._at, self._output = b"", 0, b""
         self._socket = socket.socket(socket.AF_INET, socket.SOCK_STREAM | socket.SOCK_NONBLOCK)
         if self._socket.connect_ex((address(host), PORT)) != 0:
@@ -82,7 +83,7 @@ class Connection:
             return Unknown(text)
         if text.startswith(REFUSALS):
             return Refused(text)
-        if text.startswith(ANSWERS):
+        if text.startswith(self.answers):
             return Error(text)
         if not self.takes_any_error:
             report.violation("unexpected-error", f"host {self.node} answered {text}")

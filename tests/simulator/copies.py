@@ -45,7 +45,7 @@ def _lasting(data):
 
 
 def _describe(keys):
-    return f"{len(keys)} keys, such as {sorted(keys)[:4]}"
+    return re.sub("x{20,}", "x...", f"{len(keys)} keys, such as {sorted(keys)[:4]}")  # some names are padded
 
 
 def _find_nonzero(deployment, fields):

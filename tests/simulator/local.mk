@@ -25,6 +25,7 @@ EXTRA_DIST += \
 	tests/simulator/applications/__init__.py \
 	tests/simulator/applications/base.py \
 	tests/simulator/applications/caches.py \
+	tests/simulator/applications/churn.py \
 	tests/simulator/applications/documents.py \
 	tests/simulator/applications/history.py \
 	tests/simulator/applications/jobs.py \

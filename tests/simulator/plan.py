@@ -55,7 +55,7 @@ THEMES = {
 }
 
 APPLICATIONS = ["objects", "transactions", "jobs", "impatient_jobs", "transfers", "ledger", "messages", "expiry", "documents",
-                "merges", "caches", "monitoring"]
+                "merges", "caches", "monitoring", "churn"]
 FAIL_ON_LAST_RELEASE = ("impatient_jobs", "messages")  # it loses jobs at a close, and keeps no order between connections
 
 # Each is applied with the given chance.
@@ -135,7 +135,8 @@ def draw(seed, mode_name=None, theme=None):
     def allows(name):
         return _allows(mode, setup, name)
 
-    applications = list(filter(allows, APPLICATIONS))
+    applications = [name for name in APPLICATIONS if allows(name) and name != "churn"]
+    during_sync = ["churn"] if theme == "copies" and mode.is_cluster else []  # no other theme is sure to have a state sync
     return {
         "seed": seed, "mode": mode_name, "theme": theme, "setup": setup,
         "machine": {
@@ -144,7 +145,7 @@ def draw(seed, mode_name=None, theme=None):
             "latency": rng.choice([0.0001, 0.0005, 0.005]), "bytes_per_second": rng.choice([30e6, 120e6]),
             "clock_skew": rng.choice([0, 0.001, 0.1]),
         },
-        "rounds": [{"seed": rng.getrandbits(16), "applications": sorted(rng.sample(applications, rng.randint(2, 5))),
+        "rounds": [{"seed": rng.getrandbits(16), "applications": sorted(rng.sample(applications, rng.randint(2, 5)) + during_sync),
                     "steps": _draw_steps(rng, theme, allows)} for _ in range(rng.randint(1, 3))],
     }
 

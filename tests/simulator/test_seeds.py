@@ -11,6 +11,7 @@ from simulator.modes import MODES
 
 PROGRAMS = os.environ.get("BULKHEAD_BIN", launch.TESTS.parent / "src")
 SEEDS = [30, 42, 176, 189, 233, 335, 357, 435, 454, 466, 566, 578, 588, 602, 614, 633, 672, 690, 773, 886, 7501118]
+SEEDS += [865, 2703, 3974]  # with 0.4.0, a state sync keeps removed elements: with writers = any, and twice with a primary
 REPEATED_SEEDS = [2, 49, 196]
 RUNS = [f"--seeds {seed}" for seed in SEEDS] + [f"--seeds {seed} --twice" for seed in REPEATED_SEEDS]
 if os.environ.get("BULKHEAD_LONG") == "1":
