@@ -76,7 +76,8 @@ struct mesh *mesh_create(const struct mesh_config *config, const struct mesh_opt
 		m->self.recoveries |= PEER_HELLO_LANES | PEER_HELLO_ACK_PACE |
 				      PEER_HELLO_LARGE_DELTAS | PEER_HELLO_DELTA_PIECES |
 				      PEER_HELLO_DIFFS | PEER_HELLO_UNSENT | PEER_HELLO_PARTS |
-				      PEER_HELLO_PADDING | PEER_HELLO_FORWARDS;
+				      PEER_HELLO_PADDING | PEER_HELLO_FORWARDS |
+				      PEER_HELLO_REMOVALS;
 	m->may_adopt_rule = config->may_adopt_rule;
 	memcpy(m->cluster_name, config->cluster_name, strlen(config->cluster_name));
 	m->escrow_key_bound = config->escrow_key_bound;

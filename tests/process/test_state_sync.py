@@ -1,6 +1,7 @@
-"""Large values are converted and reach a new node in pieces, also when a process dies meanwhile."""
+"""Large values are converted and reach a new node in pieces, also when a process dies meanwhile. Keys may vanish meanwhile."""
 import pytest
 
+from cluster import write_unsent
 from harness import await_event, long_or_short
 
 ELEMENTS = 20000
@@ -98,3 +99,42 @@ def test_a_cache_without_room_for_a_partition_twice_evicts_nothing(make_mesh):
     late.start()
     await_event("the copy is adopted", lambda: late.redis.get("{t}string") == "last")
     assert [(node.redis.llen("{t}list"), node.redis.info("stats")["evicted_keys"]) for node in mesh] == [(6000, 0)] * 2
+
+
+def revoke_roles_during_a_state_sync(mesh, writer, replica):
+    """Each user loses one role while the replica is down, and the last one while it catches up. That removes the user's set."""
+    users = [f"{{t}}user:{i}:".ljust(1000, "x") for i in range(3000)]  # with long names, a comparison takes many round trips
+    writer.redis.eval("for _, key in ipairs(KEYS) do redis.call('SADD', key, 'admin', 'user') end", len(users), *users)
+    assert writer.redis.wait(len(mesh) - 1, 50000) == len(mesh) - 1
+    assert replica.stop() == 0
+    write_unsent(writer, "EVAL", "for _, key in ipairs(KEYS) do redis.call('SREM', key, 'admin') end", len(users), *users)
+    assert writer.redis.wait(len(mesh) - 2, 50000) == len(mesh) - 2
+    syncs = replica.log().count("state sync from")
+    replica.launch()
+    await_event("the state sync begins", lambda: replica.log().count("state sync from") > syncs, every=0.001)
+    for user in users:
+        writer.redis.srem(user, "user")
+    assert writer.redis.wait(len(mesh) - 1, 50000) == len(mesh) - 1
+    replica.await_catch_up()
+    assert replica.redis.exists(*users) == 0
+
+
+@pytest.mark.parametrize("writers", ["primary", "any"])
+def test_a_replica_keeps_no_member_of_a_set_that_vanishes_while_it_catches_up(make_mesh, writers):
+    mesh = make_mesh([1, 1, 1], enable_debug_command="yes", writers=writers)
+    writer = await_event("a node takes writes", lambda: next((n for n in mesh if n.redis.info("replication")["role"] == "master"), None))
+    revoke_roles_during_a_state_sync(mesh, writer, next(node for node in mesh if node is not writer))
+
+
+@pytest.mark.parametrize("old, has_room", [("writer", True), ("writer", False), ("replica", True)])
+def test_sets_vanish_during_a_state_sync_with_the_last_release(make_mesh, released, old, has_room):
+    writer, replica = mesh = make_mesh([1, 1], start=False, enable_debug_command="yes", writers="any", colocate="default",
+                                       node_memory="512mb", peer_backlog_size="2mb")
+    replica.settings["node_memory"] = "512mb" if has_room else "80mb"
+    (writer if old == "writer" else replica).programs = released
+    mesh.start()
+    for _ in range(0 if has_room else 64):
+        writer.redis.rpush("{t}jobs", *["x" * 10000] * 50)
+        assert writer.redis.wait(1, 50000) == 1
+    revoke_roles_during_a_state_sync(mesh, writer, replica)
+    assert ("is merged from disk" in replica.log()) != has_room

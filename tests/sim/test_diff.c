@@ -206,6 +206,211 @@ START_TEST(test_diff_converges_under_writes_and_faults)
 }
 END_TEST
 
+/* ---- keys that vanish and return ---- */
+
+enum { CHURN_KEYS = 120, CHURN_ELEMENTS = 3, LARGE_ELEMENTS = 40, HUGE_KEYS = 2 };
+
+/* In these lines, "$" is an element's number, and "#" the key's. */
+static const struct churn_type {
+	const char *add[2], *remove[2];
+} churn_types[] = {
+	{ { "SADD @k# a-rather-long-member-$" }, { "SREM @k# a-rather-long-member-$" } },
+	{ { "HSET @k# $ a-rather-long-value", "HINCRBY @k# $ 1" },
+	  { "HDEL @k# $", "HPEXPIRE @k# 2 FIELDS 1 $" } },
+	{ { "ZADD @k# 1 m$", "ZINCRBY @k# 1 m$" }, { "ZREM @k# m$", "ZPOPMIN @k#" } },
+	{ { "RPUSH @k# a-rather-long-element-$", "LPUSH @k# $" }, { "LPOP @k#", "RPOP @k# 2" } },
+	{ { "XADD @k# * f $", "XGROUP CREATE @k# g$ 0 MKSTREAM" },
+	  { "XTRIM @k# MAXLEN $", "XGROUP DESTROY @k# g$" } },
+	{ { "XADD @k# * f $", "XREADGROUP GROUP g$ c COUNT 2 STREAMS @k# >" },
+	  { "XGROUP CREATE @k# g$ 0 MKSTREAM", "XGROUP DELCONSUMER @k# g$ c" } },
+	{ { "INCRBY @k# $" }, { "GETDEL @k#", "SET @k# $" } },
+	{ { "APPEND @k# a-rather-long-text-$", "SETRANGE @k# $ x" }, { "SET @k# $" } },
+	{ { "JSON.MERGE @k# . {\"m$\":[1]}" }, { "JSON.DEL @k# .m$", "JSON.DEL @k#" } },
+	{ { "BF.ADD @k# $" }, { "UNLINK @k#" } },
+	{ { "CF.ADD @k# $" }, { "CF.DEL @k# $" } },
+};
+
+static const struct churn_type *type_of_key[CHURN_KEYS];
+
+static void run_on_elements(struct node *n, const char *const lines[2], unsigned key,
+			    unsigned first, unsigned count)
+{
+	const char *line = lines[lines[1] != NULL && one_in(2)], *element = strchr(line, '$');
+	for (unsigned i = first; i < first + count; i++) {
+		char text[128];
+		if (element != NULL)
+			snprintf(text, sizeof(text), "%.*s%u%s", (int)(element - line), line, i,
+				 element + 1);
+		run(n, element != NULL ? text : line, key);
+	}
+}
+
+/* Gives the key a string or a filter that fits in no answer, or one that does. */
+static void replace_huge(struct node *n, unsigned key, bool fits)
+{
+	const unsigned bytes = fits ? HUGE_BYTES / 8 : HUGE_BYTES * 3 / 4;
+	char line[64];
+	if (key % 2 == 0) {
+		workload_value(n, TAG, "SET", "@huge#", key, bytes);
+		return;
+	}
+	snprintf(line, sizeof(line), "CMS.INITBYDIM @huge# %u 3", bytes / 12);
+	run(n, "DEL @huge#", key);
+	run(n, line, key);
+	run(n, "CMS.INCRBY @huge# first 1", key);
+}
+
+static void churn_huge(struct node *n)
+{
+	const unsigned key = below(HUGE_KEYS);
+	char line[64];
+	snprintf(line, sizeof(line),
+		 key % 2 == 0 ? "SETRANGE @huge# %u x" : "CMS.INCRBY @huge# %u 1",
+		 (unsigned)below(HUGE_BYTES / 8));
+	if (one_in(3))
+		replace_huge(n, key, one_in(3));
+	else
+		run(n, one_in(10) ? "DEL @huge#" : line, key);
+}
+
+static void churn(struct node *n)
+{
+	static const char *const removals[] = { "DEL @k#", "PEXPIRE @k# 3" };
+	static const char *const moves[] = { "RENAME @k$ @k#", "COPY @k$ @k# REPLACE" };
+	const unsigned key = below(CHURN_KEYS), other = below(CHURN_KEYS), choice = below(40);
+	const unsigned first = below(CHURN_ELEMENTS);
+	const unsigned count = one_in(30) ? LARGE_ELEMENTS : 1 + below(CHURN_ELEMENTS - first);
+	if (!workload_admits(n, TAG))
+		return;
+	if (choice < 14) {
+		run_on_elements(n, type_of_key[key]->add, key, first, count);
+	} else if (choice < 32) {
+		run_on_elements(n, type_of_key[key]->remove, key, first, count);
+	} else if (choice < 35) {
+		run_on_elements(n, removals, key, 0, 1);
+	} else if (choice < 37) {
+		run_on_elements(n, moves, key, other, 1);
+		type_of_key[key] = type_of_key[other];
+	} else if (choice < 39) {
+		run(n, "DEL @k#", key);
+		type_of_key[key] = &churn_types[below(COUNT_OF(churn_types))];
+		run_on_elements(n, type_of_key[key]->add, key, first, count);
+	} else {
+		churn_huge(n);
+	}
+}
+
+static struct node *churning_node(enum mode mode)
+{
+	return mode == PRIMARY ? primary_of(TAG) : &sim.node[below(sim.nodes)];
+}
+
+/* The nodes have too little memory for the partition twice, so they spool a large diff. */
+static void start_with_room_for_huge(uint64_t seed, unsigned nodes, enum mode mode)
+{
+	start(seed, nodes, mode);
+	EACH_NODE (n) {
+		n->memory_bytes += 5 * HUGE_BYTES;
+		node_configure(n);
+	}
+}
+
+static void overflow_backlog(void)
+{
+	for (unsigned i = 0; i < 8 * a->backlog_bytes / JOB_BYTES; i++) /* it may have grown */
+		workload_value(a, TAG, "SET", "@burst", 0, JOB_BYTES);
+	sim.answers = 0;
+}
+
+/* The last node misses more than the backlog holds. The writes go on until it has nearly caught up,
+ * and no longer, since later ones could overwrite a wrong value. */
+static void catch_up_under_churn(enum mode mode)
+{
+	struct node *lagging = &sim.node[sim.nodes - 1];
+	const unsigned writes_per_answer = 1 + below(8), answers = 10 + below(200);
+	node_kill_gossip(lagging, 10 * MS);
+	for (unsigned left = 50 + below(200); left > 0; left--)
+		churn(churning_node(mode));
+	for (unsigned left = below(2 * HUGE_KEYS); left > 0; left--)
+		replace_huge(a, below(HUGE_KEYS), one_in(3));
+	overflow_backlog();
+	for (const uint64_t end_us = sim.now_us + SECOND;
+	     sim.answers < answers && sim.now_us < end_us;) {
+		const uint64_t before = sim.answers;
+		sim_run(MS / 2);
+		for (unsigned i = 0; i < writes_per_answer && sim.answers > before; i++)
+			churn(churning_node(mode));
+	}
+	sim_run(SECOND); /* for the TTLs */
+	check_convergence();
+}
+
+static void run_churn(uint64_t seed)
+{
+	const enum mode mode = seed % 2 == 0 ? PRIMARY : seed % 8 == 7 ? CAUSAL : EVENTUAL;
+	start_with_room_for_huge(seed, mode == PRIMARY || seed % 4 == 1 ? 3 : 2, mode);
+	for (unsigned key = 0; key < CHURN_KEYS; key++) {
+		type_of_key[key] = &churn_types[below(COUNT_OF(churn_types))];
+		run_on_elements(a, type_of_key[key]->add, key, 0,
+				one_in(10) ? LARGE_ELEMENTS : CHURN_ELEMENTS);
+	}
+	check_convergence();
+	for (unsigned round = 0; round < 4; round++)
+		catch_up_under_churn(mode);
+	sim_finish();
+}
+
+START_TEST(test_diff_converges_while_keys_vanish_and_return)
+{
+	const struct seeds seeds = seeds_begin(2 * SEEDS, LONG_SEEDS);
+	for (uint64_t seed = seeds.first; seed < seeds.first + seeds.count; seed++)
+		run_churn(seed);
+}
+END_TEST
+
+/* Returns false if the comparison ends before that many answers. */
+static bool await_answers(unsigned count)
+{
+	for (const uint64_t end_us = sim.now_us + SECOND / 2;
+	     sim.answers < count && sim.now_us < end_us;)
+		sim_run(MS / 10);
+	return sim.answers >= count;
+}
+
+/* The rest of the old value's windows meets a new value, which is later sent whole. */
+START_TEST(test_diff_takes_a_huge_value_that_is_replaced_by_a_smaller_one)
+{
+	for (unsigned key = 0; key < HUGE_KEYS; key++) {
+		bool is_comparing = true;
+		for (unsigned answers = 1; is_comparing; answers += 16) {
+			start_with_room_for_huge(1, 2, EVENTUAL);
+			replace_huge(a, key, false);
+			overflow_backlog();
+			is_comparing = await_answers(answers);
+			replace_huge(a, key, true);
+			check_convergence();
+			sim_finish();
+		}
+	}
+}
+END_TEST
+
+/* The receiver's new entry keeps the stream alive, but not the entries that the source has seen. */
+START_TEST(test_diff_removes_the_entries_of_a_deleted_stream_that_the_receiver_writes)
+{
+	for (unsigned answers = 4; answers <= 16; answers += 4) {
+		start(1, 2, EVENTUAL);
+		run(a, "XTRIM @stream MAXLEN #", 10);
+		check_convergence();
+		run(a, "DEL @stream", 0);
+		overflow_backlog();
+		ck_assert(await_answers(answers));
+		run(b, "XADD @stream * f #", 0);
+		finish();
+	}
+}
+END_TEST
+
 /* ---- scripted cases ---- */
 
 START_TEST(test_diff_of_one_unsent_job_does_not_resend_the_queue)
@@ -694,6 +899,9 @@ END_TEST
 int main(void)
 {
 	const struct test_entry tests[] = {
+		{ "test_diff_converges_while_keys_vanish_and_return",
+		  test_diff_converges_while_keys_vanish_and_return,
+		  test_is_long() || getenv("ROUNDS") != NULL ? LONG_LIMIT_S : TEST_SLOW_LIMIT_S },
 		{ "test_diff_converges_under_writes_and_faults",
 		  test_diff_converges_under_writes_and_faults,
 		  test_is_long() || getenv("ROUNDS") != NULL ? LONG_LIMIT_S : TEST_SLOW_LIMIT_S },
@@ -703,6 +911,9 @@ int main(void)
 		{ "test_diff_merges_a_document_whose_edits_exceed_an_answer",
 		  test_diff_merges_a_document_whose_edits_exceed_an_answer,
 		  test_is_long() || getenv("ROUNDS") != NULL ? LONG_LIMIT_S : TEST_SLOW_LIMIT_S },
+		TEST_SLOW(test_diff_takes_a_huge_value_that_is_replaced_by_a_smaller_one),
+		TEST_SLOW(
+			test_diff_removes_the_entries_of_a_deleted_stream_that_the_receiver_writes),
 		TEST_SLOW(test_diff_of_one_unsent_job_does_not_resend_the_queue),
 		TEST_SLOW(test_diff_of_a_huge_string_has_only_its_changes),
 		TEST_SLOW(test_diff_merges_huge_values_that_both_sides_have_changed),
@@ -717,5 +928,5 @@ int main(void)
 		TEST_SLOW(test_diff_has_a_limit_on_disk),
 	};
 	mem_keep_freed();
-	return run_tests("diff", tests, getenv("SEED") != NULL ? 3 : COUNT_OF(tests));
+	return run_tests("diff", tests, getenv("SEED") != NULL ? 4 : COUNT_OF(tests));
 }

@@ -28,6 +28,8 @@ enum { WORKER_KNOWS_DIFFS = 128 };
 enum { DIFF_OF_BASE = 2 };
 /* Likewise: there is no source. It begins in DIFF_SAVING, and saves every key (ADR 216). */
 enum { DIFF_OF_NOTHING = 3 };
+/* Likewise: the nodes compare no keys. It asks for the size, and goes on to DIFF_COPYING. */
+enum { DIFF_OF_COPY = 4 };
 
 enum diff_stage {
 	DIFF_COMPARING, /* the status ends with the next query */

@@ -28,6 +28,8 @@ enum { PEER_HELLO_VERSION_SHIFT = 56 };
 #define PEER_HELLO_DIFFS (PEER_HELLO_LANES >> 8)
 /* Likewise if it answers PEER_UNSENT_ASK. */
 #define PEER_HELLO_UNSENT (PEER_HELLO_LANES >> 12)
+/* Likewise if its answers to PEER_DIFF_QUERY report the keys that lose their last element. */
+#define PEER_HELLO_REMOVALS (PEER_HELLO_LANES >> 13)
 /* Likewise if it answers PEER_PARTS_ASK, and takes every enum peer_item. */
 #define PEER_HELLO_PARTS (PEER_HELLO_LANES >> 14)
 /* Likewise if it pads PEER_ACK_PACE. */

@@ -7,10 +7,15 @@
  * The tasks of an answer go before the older ones, so few wait at a time.
  *
  * Invariant: once no task is left, merging the diff equals merging the source's whole state as of
- * its last answer. A unit is left out only if merging it changed nothing at some time. That stays
- * true, except after a write on the source (answer.c), or one that arrives here although the source
- * had it from the start (has_gained()). Both fetch the unit again. An object that was replaced, and
- * is too large to be sent whole, is compared from the start instead (TASK_RESTART).
+ * its last answer. Two rules make it so.
+ *
+ * - Every object of this node is compared as a whole. The source answers the probe before it walks,
+ *   so it either lacks the object then, or has it until its walk offers it, or lacks it at some
+ *   answer in between. That answer reports it as removed (written.c).
+ * - A unit is left out only if merging it changed nothing at some time. That stays true, except
+ *   after a write on the source (answer.c), or one that arrives here although the source had it
+ *   from the start (has_gained()). Both fetch the unit again. An object that was replaced, and is
+ *   too large to be sent whole, is compared from the start instead (TASK_RESTART).
  */
 #include "diff/compare.h"
 
@@ -355,13 +360,15 @@ static bool is_restarted(const struct comparison *c, const struct task *unit)
 	return false;
 }
 
-/* The growth includes void states, and the walk of the keys may compare the object once more. */
+/* The growth includes void states, and the walk of the keys may compare the object once more. Void
+ * states also undid writes that can still arrive here, so has_gained() has to look for those. */
 static void restart(struct comparison *c, const struct task *object)
 {
 	if (c->restart_count > RESTARTS_MAX || is_restarted(c, object))
 		return;
 	task_put(&c->diff, TASK_RESTART, object, c->answers);
 	task_put(&c->restarts, TASK_RESTART, object, c->answers);
+	vector_copy(&c->first, &c->theirs);
 	c->restart_count++;
 	c->changed_bytes += c->voidable_bytes + MIN(object->number, BH_ARENA_STRIDE);
 	c->voidable_bytes = 0;
@@ -546,6 +553,7 @@ static void begin(struct replica *r, unsigned partition, uint64_t attempt, struc
 	c->attempt = attempt;
 	const unsigned way = wire_u8(in);
 	c->may_spool = way != 0;
+	c->needs_whole = way == DIFF_OF_COPY;
 	c->withdraws = in->left > 0 && wire_vector(in, &c->saved);
 	c->doubts.are_wanted = c->withdraws && wire_u8(in) != 0;
 	tx_begin(r->sh);

@@ -32,7 +32,7 @@ struct comparison {
 	enum diff_stage stage;
 	uint64_t id, attempt, used_ms;
 	bool may_spool, is_spooled;
-	struct vector first, theirs; /* of the source's first and latest answer */
+	struct vector first, theirs; /* of the first answer or the last restart; of the latest */
 	struct vector ours;          /* at the latest answer */
 	struct buf tasks, postponed;
 	bool is_ending; /* the source postpones no more */

@@ -1,13 +1,15 @@
 /* Finds the units that change during a comparison, by the operations in the backlog.
  *
  * Invariant: the list is complete, or there is none. It keeps the order of the first writes, so
- * that the receiver extends a list at its ends as the clients did.
+ * that the receiver extends a list at its ends as the clients did. A written object that does not
+ * exist at this moment is listed as removed, whichever operation has removed it.
  */
 #include "diff/written.h"
 
 #include <stdlib.h>
 
 #include "diff/unit.h"
+#include "object/key.h"
 #include "object/op.h"
 #include "object/recent.h"
 #include "object/scratch.h"
@@ -44,6 +46,12 @@ static void list_windows(const struct listing *l, const struct window_type *type
 	replica_release(l->turn.r, mark);
 }
 
+static bool has_object(const struct listing *l, const struct task *task, unsigned type)
+{
+	const struct key k = key_in_partition(l->turn.partition, task->key);
+	return key_types(l->turn.r->sh, task->db, &k) >> type & 1;
+}
+
 static void list_op(struct listing *l, enum task_kind kind, struct wire op)
 {
 	const unsigned head = wire_u8(&op), removal = wire_u8(&op);
@@ -54,9 +62,14 @@ static void list_op(struct listing *l, enum task_kind kind, struct wire op)
 	task.type = UNIT_ANY_TYPE;
 	/* A reference replaces its key. The source of a move has a removal of its own. */
 	task.number = target == OP_REFERENCE ? ALL_TYPES : op_removed_types(target, removal, &op);
+	/* An object also vanishes with its last element. The receiver may have other elements of
+	 * it, which the source's walk would not reach. */
+	const bool has_vanished = target < TYPE__COUNT && !has_object(l, &task, target);
+	if (has_vanished)
+		task.number |= 1u << target;
 	if (task.number != 0)
 		add(l, &task);
-	if (target >= TYPE__COUNT)
+	if (target >= TYPE__COUNT || has_vanished)
 		return;
 	task.type = target;
 	task.number = NO_DIGEST;

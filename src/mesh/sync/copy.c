@@ -198,12 +198,20 @@ static void await_writes(struct mesh *m, unsigned p, struct wire *state)
 
 /* ---- comparisons ---- */
 
-static bool can_compare(const struct mesh *m, unsigned p)
+/* The answers of release 0.4.0 can leave removed elements in place. Such a source sends its copy
+ * instead, which goes to the spool if there is no room for it in memory. */
+static bool has_complete_answers(const struct repair *r)
+{
+	return (r->source->stream->remote.recoveries & PEER_HELLO_REMOVALS) != 0;
+}
+
+static bool can_compare(const struct mesh *m, unsigned p, bool may_spool)
 {
 	const struct repair *r = &m->partition[p].repair;
 	return r->copy == REPAIR_ASKS_WORKER && !r->has_compared && !r->is_replacement &&
 	       m->consensus == NULL && m->partition[p].channel->knows_diffs &&
-	       (m->self.recoveries & r->source->stream->remote.recoveries & PEER_HELLO_DIFFS);
+	       (m->self.recoveries & r->source->stream->remote.recoveries & PEER_HELLO_DIFFS) &&
+	       (has_complete_answers(r) || may_spool);
 }
 
 static void retry_soon(struct mesh *m, unsigned p)
@@ -212,11 +220,10 @@ static void retry_soon(struct mesh *m, unsigned p)
 	m->partition[p].repair.retry_us = m->now.mono_us + TICK_US;
 }
 
-static void begin_comparison(struct mesh *m, unsigned p, bool lacks_room)
+static void begin_comparison(struct mesh *m, unsigned p, bool may_spool)
 {
 	struct worker_channel *channel = m->partition[p].channel;
 	struct repair *r = &m->partition[p].repair;
-	const bool may_spool = lacks_room && m->spool.stage != SPOOL_NO_FILE;
 	if (may_spool && !spool_reserve(m, p)) {
 		retry_soon(m, p);
 		return;
@@ -227,7 +234,7 @@ static void begin_comparison(struct mesh *m, unsigned p, bool lacks_room)
 	size_t begin = worker_message_begin(queue, WORKER_DIFF_BEGIN);
 	wire_put_u8(queue, p);
 	wire_put_varint(queue, r->attempt);
-	wire_put_u8(queue, may_spool);
+	wire_put_u8(queue, has_complete_answers(r) ? may_spool : DIFF_OF_COPY);
 	if (may_spool && terms_saved(m, r->source, p) != NULL) {
 		wire_put_vector(queue, terms_saved(m, r->source, p));
 		wire_put_u8(queue, partset_has(&r->source->unsaved, p));
@@ -403,11 +410,12 @@ void copy_on_status(struct mesh *m, struct worker_channel *channel, struct wire 
 	const bool was_short = (r->refusal == REFUSAL_MEMORY || r->has_outgrown) &&
 			       !late_needs_one_transaction(m, r->source, p);
 	const bool lacks_room = is_crowded || refusal == REFUSAL_MEMORY || was_short || needs_spool;
+	const bool may_spool = lacks_room && m->spool.stage != SPOOL_NO_FILE;
 	/* A late node may still have a large value that this one has removed. */
 	const bool compares = needs_copy || needs_spool || late_awaits_state(m, r->source, p);
 	if ((refusal == REFUSAL_NONE || refusal == REFUSAL_MEMORY) && offset == 0 && compares &&
-	    can_compare(m, p)) {
-		begin_comparison(m, p, lacks_room);
+	    can_compare(m, p, may_spool)) {
+		begin_comparison(m, p, may_spool);
 	} else if (r->copy == REPAIR_REPLACES) {
 		r->has_replaced = refusal == REFUSAL_NONE;
 		repair_cancel(m, p);

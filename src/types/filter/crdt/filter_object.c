@@ -299,6 +299,17 @@ static bool needs_subtotals(const struct versions *v, struct peer_shares theirs,
 	return theirs.count > 1;
 }
 
+/* A window updates the share although it brings only a part of its edits. Other windows or a whole
+ * state bring the rest, so only the vector tells that the latest edit is complete. */
+static bool has_edits_of(const struct versions *v, const struct share *theirs,
+			 const struct vector *seen, bool is_window)
+{
+	const struct share *ours = share_find(v, theirs->version, theirs->dot);
+	if (is_window || (ours != NULL && ours->last == theirs->last))
+		return vector_covers(seen, theirs->last);
+	return ours != NULL ? ours->last > theirs->last : vector_covers(seen, theirs->dot);
+}
+
 static void merge_version(struct versions *v, struct peer_shares theirs, const struct sides *sides,
 			  const struct value_window *window)
 {
@@ -307,11 +318,7 @@ static void merge_version(struct versions *v, struct peer_shares theirs, const s
 	const bool has_subtotals = needs_subtotals(v, theirs, sides);
 	bool has_news = false;
 	for (const struct peer_share *p = theirs.at; p < theirs.at + theirs.count; p++) {
-		const struct share *ours = share_find(v, version, p->share.dot);
-		/* An earlier window has updated the share, but not the vector. */
-		if (window != NULL ? vector_covers(sides->ours, p->share.last)
-		    : ours != NULL ? ours->last >= p->share.last
-				   : vector_covers(sides->ours, p->share.dot))
+		if (has_edits_of(v, &p->share, sides->ours, window != NULL))
 			continue;
 		if (!has_news && has_subtotals)
 			version_split(v, version);

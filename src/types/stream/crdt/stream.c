@@ -647,9 +647,12 @@ static bool merge_part(struct object *o, struct slice part, struct slice state,
 	struct stream_id low, high;
 	if (part.len > 0 && part.ptr[0] != PART_REST)
 		return read_range(part, &low, &high) && merge_range(o, low, high, state, sides);
+	/* An empty rest says that the other node has no stream, and so no entries. Their removal
+	 * must not depend on the last head going too, since this node may write a new one. */
+	const bool has_entries = part.len == 0 || state.len == 0;
 	(void)wire_section(&entries);
 	return merge_sections(o, false, &sections, sides) &&
-	       (part.len > 0 ||
+	       (!has_entries ||
 		merge_range(o, STREAM_ID_MIN, STREAM_ID_MAX, wire_section(&entries), sides));
 }
 

@@ -329,6 +329,8 @@ static bool merge(struct object *o, struct wire *state, const struct sides *side
 
 /* ---- windows, in bytes ---- */
 
+/* Only the first window of a walk creates values. A client may replace the string during the walk,
+ * and the later windows would give the new value an end without its start. */
 enum window_flag {
 	WINDOW_CREATES = 1, /* later windows have the rest of each value */
 	WINDOW_IS_LAST = 2, /* of those */
@@ -343,7 +345,7 @@ static bool dump_window(struct object *o, const struct vector *seen, struct valu
 	uint64_t end = 0;
 	(void)within;
 	cell_encode(&s.cell, 0, false, cell);
-	wire_put_u8(out, w->to == UINT64_MAX ? WINDOW_CREATES : 0);
+	wire_put_u8(out, w->from == 0 && w->to == UINT64_MAX ? WINDOW_CREATES : 0);
 	wire_put_bytes(out, slice_of_buf(cell));
 	CELL_EACH (item, &s.cell) {
 		if (item->kind == ITEM_PART || item->use == STRING_HLL)
@@ -363,7 +365,7 @@ static bool dump_window(struct object *o, const struct vector *seen, struct valu
 		replica_release(o->r, mark);
 	}
 	if (w->from >= end) {
-		out->data[0] = w->to == UINT64_MAX ? WINDOW_CREATES | WINDOW_IS_LAST : 0;
+		out->data[0] |= w->to == UINT64_MAX ? WINDOW_IS_LAST : 0;
 		w->from = w->to;
 	}
 	return true;
