@@ -81,6 +81,14 @@ def test_no_search_misses_a_key_that_is_too_large_to_index(make_cluster, remedy)
     assert client.execute_command(*COUNT) == [3 + (remedy[0] == "HSET")]
 
 
+def test_no_search_between_writes_misses_a_key_that_is_too_large_to_index(make_cluster):
+    client = indexed(make_cluster(shards=1, maxmemory=0, node_memory="128mb"))
+    client.hset("large", "t", "word" + " " * 9 * MIB)
+    with pytest.raises(redis.ResponseError, match="OOM"):
+        client.pipeline().rename("large", "d:large").execute_command(*COUNT).delete("d:large").execute()
+    assert client.exists("large") and client.execute_command(*COUNT) == [3]
+
+
 def test_a_drop_deletes_a_key_that_is_too_large_to_index(make_cluster):
     """It fits the schema, so Redis would have indexed and deleted it."""
     node = make_cluster(shards=1, maxmemory=0, node_memory="128mb")

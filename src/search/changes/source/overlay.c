@@ -188,13 +188,16 @@ void overlay_add(struct overlay_log *log, const struct overlay_index *index, str
 	if (log->quality == OVERLAY_LACKS_KEYS)
 		return;
 	buf_clear(&log->room->plain);
-	/* No index takes a longer document. */
 	if (!definition_admits(&index->definition, index->projection, &value) ||
-	    !projection_is_alive(&value) ||
-	    (!is_spared &&
-	     write_plain(log->room, index->projection, &value, bytes_max, &fits) > bytes_max)) {
+	    !projection_is_alive(&value)) {
 		add_absent(log, key);
-	} else if (fits && add_document(log, key, is_spared ? OVERLAY_SPARED : OVERLAY_PRESENT)) {
+		return;
+	}
+	/* No index takes a longer document, and no search may miss it. */
+	if (!is_spared &&
+	    write_plain(log->room, index->projection, &value, bytes_max, &fits) > bytes_max)
+		fits = false;
+	if (fits && add_document(log, key, is_spared ? OVERLAY_SPARED : OVERLAY_PRESENT)) {
 		const uint64_t digest = digest_items(word_of_buf(&log->room->plain)) + is_spared;
 		log->digest += digest_pair(key, digest + add_value(log, index, e));
 	} else {
