@@ -135,6 +135,9 @@ void handshake_on_hello(struct mesh *m, struct mesh_stream *s, struct wire *in)
 	catch_up_note_clock(m, s, wall_ms);
 	if (factor != 0)
 		rule_note_peer(m, s, COLOCATE_NONE);
+	struct peer *peer = members_peer(m, s->remote.node_id);
+	if (peer != NULL)
+		peer->has_other_mode = mode != (m->ownership.factor | consistency_bits(m));
 	if (is_self)
 		connection_end(m, s, PEER_BYE_REDUNDANT, "connected to itself");
 	else if (node_id == m->self.node_id)

@@ -1,4 +1,5 @@
 """consistency = causal, on real nodes with different shard counts."""
+import contextlib
 import os
 import signal
 import subprocess
@@ -203,6 +204,51 @@ def test_the_mode_changes_one_node_at_a_time(make_mesh):
         await_open(*(mesh if mode == "causal" else []))
         mesh.await_converged()
     assert a.redis.get("n") == "4"
+
+
+def increment(*nodes):
+    """Returns the new value, once one of the nodes takes the write."""
+    def attempt():
+        for node in nodes:
+            with contextlib.suppress(redis.RedisError):
+                return node.client().incr("n")
+        return None
+    return await_event("a node takes the write", attempt, every=0.05)
+
+
+def change(node, setting):
+    assert node.stop() == 0
+    node.settings.update(setting)
+    node.start()
+
+
+@pytest.mark.parametrize("setting", [{"consistency": "causal"}, {"replication_factor": 3}], ids=["consistency", "factor"])
+def test_the_changed_nodes_do_not_lead_without_the_writes_of_the_others(make_mesh, setting):
+    """The last node has a quorum of its own, in place of the second in which it writes before it misses the others."""
+    a, b, c = mesh = make_mesh([1, 1, 1], writers="primary", colocate="none", consistency_wait=1)
+    assert increment(*mesh) == 1
+    c.client().config_set("failover-quorum", 1)
+    change(a, setting)
+    assert b.stop() == 0
+    assert increment(c) == 2
+    b.settings.update(setting)
+    b.start()
+    for node in a, b:
+        await_event("it names the obstacle", lambda: "node 3 has another consistency" in node.cluster_status()["primary"]["obstacle"], every=0.05)
+    assert increment(c) == 3
+    change(c, setting)
+    assert increment(*mesh) == 4
+
+
+def test_a_member_in_another_mode_leaves_the_others_a_primary(make_mesh):
+    a, b, c = mesh = make_mesh([1, 1, 1], writers="primary", consistency_wait=1)
+    assert increment(*mesh) == 1
+    change(a, {"consistency": "causal"})
+    assert increment(b, c) == 2
+    primary, other = (b, c) if b.cluster_status()["primary"]["node_id"] == b.node_id else (c, b)
+    primary.ctl("restart", "gossip")
+    await_event("the node that has not restarted leads", lambda: other.cluster_status()["primary"]["own_partitions"] == 256, every=0.05)
+    assert increment(other) == 3
 
 
 @pytest.mark.parametrize("options, cause", [(["--node-id", "1", "--replication-factor", "2"], "replication-factor 0"),

@@ -70,6 +70,8 @@ static const char *find_health_failure(struct mesh *m)
 				      : "a shard is stalled, by its disk or a slow command";
 	if (elapsed_us(m, pr->shards_good_us) > SHARD_PATIENCE_US)
 		return "a shard is down";
+	if (election_member_in_other_mode(m) != 0)
+		return "it has restarted while a member has another mode";
 	return pr->host.has_no_proxy ? "no proxy runs" : NULL;
 }
 
@@ -141,6 +143,24 @@ bool election_lacks_parts(const struct mesh *m)
 	return !hears_all && !is_forced && !FAULT_BREAKS("whole.lead");
 }
 
+/* Nodes in different modes refuse each other, so during a rolling change the restarted ones cannot
+ * get the writes that the others take meanwhile. They must not lead until those have changed too.
+ *
+ * A node that has been linked to the member since its start belongs to the group that has not
+ * changed, and may lead. So one member with a wrong setting does not prevent a failover. In strong
+ * mode, Raft's election already requires every committed write. */
+unsigned election_member_in_other_mode(const struct mesh *m)
+{
+	const struct members *ms = &m->members;
+	for (unsigned i = 0; i < ms->table.rows && m->consensus == NULL; i++) {
+		const struct peer *peer = ms->peer[i];
+		if (peer != NULL && peer->has_other_mode && peer->protocol_max == 0 &&
+		    !member_is_removed(&ms->table.row[i]))
+			return peer->node_id;
+	}
+	return 0;
+}
+
 /* Returns the partitions that this node could lead now. */
 static struct partset find_ready(const struct mesh *m)
 {
@@ -160,7 +180,7 @@ static struct partset find_ready(const struct mesh *m)
 	/* A member with the old placement rule may still be the primary (rule_change.c). */
 	if (m->members.table.rule_change.refuses_writes)
 		return none;
-	if (election_lacks_parts(m))
+	if (election_lacks_parts(m) || election_member_in_other_mode(m) != 0)
 		return none;
 	/* That peer would wait for this node to take over. */
 	if (priority_is_misread(m))
@@ -432,7 +452,8 @@ static void activate(struct mesh *m)
 	if (partset_is_empty(&confirmed) ||
 	    (!pr->is_spread && !partset_equals(&confirmed, &waiting)))
 		return;
-	if (!group_is_idle(m) || election_lacks_parts(m) || !undo_permits_leading(m))
+	if (!group_is_idle(m) || election_lacks_parts(m) || election_member_in_other_mode(m) != 0 ||
+	    !undo_permits_leading(m))
 		return;
 	PARTSET_EACH (p, &confirmed) {
 		if (leader_of(m, p)->instance == m->self.instance ? !may_succeed(m, p)

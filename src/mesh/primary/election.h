@@ -19,6 +19,8 @@ unsigned election_best_peer_within(const struct mesh *m, unsigned p, uint64_t si
 const struct peer_link *election_awaited(const struct mesh *m, unsigned p);
 /* Returns a peer whose stalled shard has writes that this node needs before it leads, or NULL. */
 const struct peer_link *election_stalled_peer(const struct mesh *m, unsigned p);
+/* Returns a member whose consistency or replication-factor keeps this node from leading, or 0. */
+unsigned election_member_in_other_mode(const struct mesh *m);
 /* Claims the vacant partitions for which this node is the best, and activates its records. */
 void election_step(struct mesh *m);
 

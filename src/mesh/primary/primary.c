@@ -273,6 +273,12 @@ static void describe_obstacle(const struct mesh *m, char text[MESH_ERROR_SIZE])
 		snprintf(text, MESH_ERROR_SIZE,
 			 "this node hears %u of the %u members that failover-quorum requires",
 			 pr->heard, quorum_size(m));
+	else if ((!partset_is_empty(&pr->vacant) || p < BH_PARTITIONS) &&
+		 election_member_in_other_mode(m) != 0)
+		snprintf(text, MESH_ERROR_SIZE,
+			 "node %u has another consistency or replication-factor: give all members "
+			 "the same, or forget that node",
+			 election_member_in_other_mode(m));
 	else if (!partset_is_empty(&pr->vacant) &&
 		 leader_of(m, partset_next(&pr->vacant, 0))->term == 0)
 		snprintf(text, MESH_ERROR_SIZE,

@@ -127,7 +127,8 @@ struct peer {
 	uint64_t admitted_version;              /* of the member table */
 	uint64_t heard_instance, heard_version; /* reach.c */
 	bool has_other_rule;                    /* for placement, as of its latest handshake */
-	enum acquaintance acquaintance;         /* unawaited.c */
+	bool has_other_mode;            /* likewise, another consistency or replication-factor */
+	enum acquaintance acquaintance; /* unawaited.c */
 	uint64_t trusted_ms; /* when this node, being new, began to take its data; 0: never */
 	struct peer_link *link;
 	struct address announced;
