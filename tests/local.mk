@@ -897,6 +897,7 @@ EXTRA_DIST += \
 	tests/process/test_restart.py \
 	tests/process/test_s3_credentials.py \
 	tests/process/test_sandbox.py \
+	tests/process/test_saved_data.py \
 	tests/process/test_saved_passwords.py \
 	tests/process/test_shutdown.py \
 	tests/process/test_signals.py \

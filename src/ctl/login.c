@@ -116,7 +116,8 @@ int login_authenticate(struct client *c, const char *user, char *error, size_t e
 		snprintf(error, error_size, "%s", c->failure);
 		return EX_UNAVAILABLE;
 	}
-	if (answer->data[0] != '-')
+	/* A server that cannot take writes fails PING, but can still be examined and exported. */
+	if (answer->data[0] != '-' || is_error(answer, "MISCONF") || is_error(answer, "WORKERLOST"))
 		return 0;
 	snprintf(error, error_size, "%.*s", (int)answer->len - 3, answer->data + 1);
 	return strncmp(error, "LOADING", 7) == 0 ? EX_TEMPFAIL : EX_NOPERM;

@@ -51,6 +51,7 @@ static void add_rdb(const struct node_view *node, struct checkpoints *s)
 		s->rdb_number += s->count;
 	s->is_under_way |= s->rdb_number > load(&x->tried_saves);
 	s->saved_ms = load(&x->saved_ms);
+	s->saves = atomic_load_explicit(&x->saves, memory_order_relaxed);
 	s->has_failed |= atomic_load_explicit(&x->has_failed, memory_order_relaxed) != 0;
 }
 
@@ -72,6 +73,7 @@ static void look_at_snapshots(const struct node_view *node, struct checkpoints *
 		.saved_ms = load(&n->saved_ms),
 		.took_ms = load(&n->took_ms),
 		.count = load(&n->saves),
+		.saves = load(&n->saves),
 		.changes = changes - saved_changes,
 		.has_failed = load(&n->has_failed) != 0,
 		.is_under_way = begun_ms != 0 || is_requested,
@@ -100,6 +102,7 @@ void checkpoints_look(const struct node_view *node, struct checkpoints *ret)
 	}
 	if (ret->saved_ms == UINT64_MAX)
 		ret->saved_ms = ret->count = 0;
+	ret->saves = ret->count;
 	ret->progress = active > 0 ? (unsigned)(progress / active) : 0;
 	if (node->settings->rdb_on_save != RDB_ON_SAVE_NO)
 		add_rdb(node, ret);

@@ -300,7 +300,7 @@ void info_persistence(const struct info *i)
 	info_line(i, "rdb_last_bgsave_status", "%s", status);
 	info_seconds(i, "rdb_last_bgsave_time_sec", has_ended, s.took_ms);
 	info_seconds(i, "rdb_current_bgsave_time_sec", is_active, current_ms);
-	info_number(i, "rdb_saves", s.count);
+	info_number(i, "rdb_saves", s.saves);
 	info_line(i, "current_save_perc", "%u.%u0", s.progress / 10, s.progress % 10);
 	info_number(i, "aof_enabled", i->node->settings->appendonly);
 	info_number(i, "aof_rewrite_in_progress", s.is_under_way);

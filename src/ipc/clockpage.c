@@ -1,7 +1,18 @@
 #include "bulkhead/ipc/clockpage.h"
 
 #include "bulkhead/base/clock.h"
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/pools.h"
+
+bool clockpage_save_refuses_writes(const struct clockpage *page, const struct settings *s)
+{
+	const bool has_failed =
+		s->appendonly ? page->exports.has_failed && s->rdb_on_save != RDB_ON_SAVE_NO
+			      : page->snapshots.has_failed;
+
+	return has_failed && s->stop_writes_on_bgsave_error && settings_has_save_points(s) &&
+	       !cluster_mode(s).is_member;
+}
 
 uint64_t clockpage_uptime_ms(const struct clockpage *page)
 {

@@ -642,6 +642,8 @@ static enum dispatch_result check_node(struct client *c, struct call *call)
 	call->admission = admit_is_open() ? ADMIT_RUN : admit_first(c, cmd, call->argc, call->argv);
 	if (call->admission == ADMIT_READ_ONLY)
 		return reject_with(c, cmd, ERR_READ_ONLY_REPLICA);
+	if (call->admission == ADMIT_UNSAVED)
+		return reject_with(c, cmd, ERR_SAVE_FAILED);
 	if (cmd->id == COMMAND_exec && c->transaction && loader_excludes(c, cmd) &&
 	    (transaction_flags(c) & (CMD_READONLY | CMD_WRITE | CMD_SCRIPT)))
 		return reject_with(c, cmd, ERR_LOADING); /* it was queued before the load */

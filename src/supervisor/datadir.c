@@ -61,7 +61,7 @@ static bool is_read_only(void)
 /* Such a server writes no file, so it needs no lock. */
 static bool is_pure_cache(const struct settings *s)
 {
-	return !s->appendonly && !settings_has_save_points(s->save) && !s->replicaof[0] &&
+	return !s->appendonly && !settings_has_save_points(s) && !s->replicaof[0] &&
 	       access(LOG_DIR, F_OK) != 0;
 }
 

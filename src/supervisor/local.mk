@@ -219,6 +219,8 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/process/roles.c \
 	src/supervisor/process/roles.h \
 	src/supervisor/process/spawn-local.h \
+	src/supervisor/process/shard_loss.c \
+	src/supervisor/process/shard_loss.h \
 	src/supervisor/process/shutdown.c \
 	src/supervisor/process/shutdown.h \
 	src/supervisor/process/spawn.c \

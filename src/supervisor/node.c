@@ -5,7 +5,8 @@
  *
  * Until the node was ready once there is no data to protect and an operator is watching, so a role
  * that refuses its configuration ends the start with that exit code. Later nothing of the kind can,
- * nor in a node that has taken over an earlier one's data.
+ * nor in a node that has taken over an earlier one's data. Only the loss of a shard that has no WAL
+ * ends a running node (process/shard_loss.h).
  */
 #include "node.h"
 
@@ -64,6 +65,7 @@
 #include "process/cgroup.h"
 #include "process/heartbeat.h"
 #include "process/roles.h"
+#include "process/shard_loss.h"
 #include "process/shutdown.h"
 #include "search/saved.h"
 #include "search/search.h"
@@ -318,6 +320,11 @@ void node_slot_changed(struct slot *slot)
 {
 	struct supervisor *sup = slot->sup;
 
+	if (slot->has_lost_memory) {
+		slot->has_lost_memory = false;
+		shard_loss_prepare_exit(slot);
+		stop_now(sup);
+	}
 	if (sup->is_stopping) {
 		continue_stop(sup);
 		return;
@@ -345,7 +352,7 @@ static void ask_for_patience(struct supervisor *sup)
 
 	if (now_ms - sup->patience_ms < PATIENCE_EVERY_MS)
 		return;
-	if (sup->is_stopping && !disk_stall(&stalled_ms) &&
+	if (is_shutting_down(sup) && !disk_stall(&stalled_ms) &&
 	    (exports_pid(sup) != 0 || snapshots_are_busy(sup) || archiver_is_finishing(sup))) {
 		sup->patience_ms = now_ms;
 		notify_send("EXTEND_TIMEOUT_USEC=%d", PATIENCE_MS * 1000);

@@ -113,6 +113,7 @@ struct slot {
 	int crashpage_fd;
 	const struct crashpage *crashpage;
 	struct policy_start start; /* what this worker was told, or its successor will be */
+	bool has_lost_memory;      /* the worker has exited for control_go.must_keep_memory */
 	uint64_t died_ns;          /* when the predecessor was reaped; 0: there was none */
 	uint64_t paused_ns;   /* when it stopped serving: at its death, or when asked to stop */
 	uint64_t asked_ns;    /* when this process was asked to stop; 0: it was not */

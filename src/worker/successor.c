@@ -5,10 +5,10 @@
  *          what it had committed, go on with the next request in the same rings
  *   verify it crashed, and worker-crash = verify: warm if the arena passes a check, else cold
  *   cold   it crashed (or the layout differs): the dataset is not trusted. It comes back from the
- *          log; without one the shard starts empty, loudly. Positions in the shardpage are kept:
- *          published replies are delivered, requests not yet run go to the new dataset, and the
- *          request that crashed is answered WORKERLOST, not run again. The exception is a part of
- *          a split write.
+ *          log. Without one, a cache starts empty, and any other node stops. Positions in the
+ *          shardpage are kept: published replies are delivered, requests not yet run go to the new
+ *          dataset, and the request that crashed is answered WORKERLOST, not run again. The
+ *          exception is a part of a split write.
  *
  * Every step may be cut short by another kill and is repeated by the next successor.
  */
@@ -112,6 +112,8 @@ static void start_cold(struct worker *w)
 {
 	const uint64_t keys = shardpage_sum(w->page, w->page->keys);
 	w->page->state = SHARD_LOADING;
+	if (w->go.must_keep_memory)
+		fatal(EX_DATAERR, "shard %u has lost its memory, and has no WAL", w->index);
 	w->page->search.session = 0; /* the recovered data may differ from what was indexed */
 	w->shard.arena = NULL;
 	if (!page_is_usable(w->page)) {

@@ -258,6 +258,10 @@ class Cluster:
         self.proxies = proxies
         # Most tests are about what lies in memory; those of the log say so.
         self.settings = settings if "appendonly" in config else {"appendonly": "no", **settings}
+        # They expect a restart without a WAL to be empty, and use SAVE with one as a checkpoint. A redis.conf keeps its defaults.
+        if not config or config.lstrip().startswith("["):
+            quiet = {"save": "", "rdb_on_save": "no"}
+            self.settings = {**{name: value for name, value in quiet.items() if "save" not in config}, **self.settings}
         if proxies != 1:  # such a test wants clients on different proxies
             self.settings = {"proxy_balance": "spread", **self.settings}
         # Tests stop workers on purpose, and a slow machine must not turn a restart into errors. None selects
@@ -362,6 +366,18 @@ class Cluster:
             self.process.send_signal(signal.SIGTERM)
         return self.process.wait(seconds)
 
+    def try_stop(self, seconds=60.0):
+        """SIGTERM; the exit code, or None if the server refuses because it cannot write its data."""
+        def refusals():
+            return self.log_path.read_text(errors="replace").count("the shutdown was aborted because")
+
+        self.remember_pids()
+        if self.process.poll() is None:
+            before = refusals()
+            self.process.send_signal(signal.SIGTERM)
+            await_event("the server stops or refuses", lambda: self.process.poll() is not None or refusals() > before, seconds)
+        return self.process.poll()
+
     def end(self):
         """Whatever state the node is in, nothing of it is left."""
         for load in self.loads:
@@ -374,8 +390,8 @@ class Cluster:
             with contextlib.suppress(ProcessLookupError):
                 if process_state(pid) == "T":
                     os.kill(pid, signal.SIGCONT)
-        with contextlib.suppress(subprocess.TimeoutExpired):
-            self.stop()
+        with contextlib.suppress(AssertionError, FileNotFoundError):
+            self.try_stop()
         if self.process.poll() is None:
             self.process.kill()
             self.process.wait()

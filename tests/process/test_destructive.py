@@ -151,8 +151,9 @@ def test_restore_refuses_the_directory_of_a_running_server(make_cluster, tmp_pat
 def test_a_replaced_wal_never_has_the_name_that_a_start_removes(make_cluster):
     cluster, _ = stopped_with_data(make_cluster, "checkpoint")
     old = (cluster.directory / "wal").stat().st_ino
-    cluster.settings["appendonly"] = "no"
     cluster.start_again()
+    cluster.client().config_set("appendonly", "no")
+    await_event("the WAL is closed", lambda: "the WAL is off" in cluster.log())
     libc = ctypes.CDLL(None)
     with os.fdopen(libc.inotify_init1(os.O_CLOEXEC), "rb", buffering=0) as renames:
         assert libc.inotify_add_watch(renames.fileno(), bytes(cluster.directory), IN_MOVED_TO) >= 0

@@ -198,7 +198,7 @@ def test_a_durable_key_is_read_while_another_waits_for_the_disk(disk):
     ("SET {a}old 2", ["GET {a}old", "MGET b {a}old", "DUMP {a}old", "SORT_RO {a}set BY nosort GET {a}o*"], "GET {a}other"),
     ("RENAME {a}old {a}new", ["EXISTS {a}old", "GET {a}new", "DBSIZE", "INFO keyspace", "KEYS *"], "MGET b {a}other"),
     ("SADD {a}set 2", ["SMEMBERS {a}set", "SUNION {b}set {a}set", "SUNION {a}set {b}set"], "DUMP {a}other"),
-    ("FLUSHALL", ["GET {a}old", "TYPE {a}set", "RANDOMKEY"], "PING")])
+    ("FLUSHALL", ["GET {a}old", "TYPE {a}set", "RANDOMKEY"], "ECHO a")])
 def test_a_failing_disk_hides_only_unsynced_writes(disk, write, hidden, shown):
     node = disk.start(appendonly="yes", appendfsync="always")
     client = node.client(decode_responses=False)
@@ -306,12 +306,12 @@ def test_the_event_loop_does_no_file_operation(make_cluster, tmp_path):
     node.expect_errors("COLD START", "killed by SIGSEGV")
     client = node.client()
     with traced(node.process.pid, tmp_path / "trace"):
+        node.await_successor(node.kill("worker", 0, signal.SIGSEGV)[0])
         for command in ("MSET a 1 b 2", "CONFIG SET maxclients 600", "CONFIG REWRITE", "ACL SETUSER u", "ACL SAVE",
                         "ACL LOAD", "SAVE"):
             client.execute_command(*command.split())
         for words in ("reload", "status", "metrics", "upgrade --check", f"export {tmp_path}/without-wal.rdb"):
             node.ctl(*words.split())
-        node.await_successor(node.kill("worker", 0, signal.SIGSEGV)[0])
         client.config_set("appendonly", "yes")
         await_event("the WAL is in effect", lambda: "is now in effect" in log.read_text())
         assert client.mset(KEYS) and client.save()
@@ -321,7 +321,7 @@ def test_the_event_loop_does_no_file_operation(make_cluster, tmp_path):
         log.rename(tmp_path / "server.log.1")
         await_event("the log is reopened", lambda: log.exists() and "reopened" in log.read_text())
         client.config_set("appendonly", "no")
-        await_event("the WAL is put aside", lambda: "the old WAL is kept" in log.read_text())
+        assert client.save() and "the old WAL is kept" in log.read_text()
     assert "/proc/" in (tmp_path / "trace").read_text()
     assert list(file_operations(tmp_path / "trace")) == []
 

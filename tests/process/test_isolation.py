@@ -347,6 +347,7 @@ def test_a_save_that_times_out_is_not_a_success(make_cluster, tmp_path):
     cluster, client = outage.cluster, outage.cluster.client()
     client.set(cluster.keys_on(0, 1)[0], "v")
     outage.begin(0)
+    cluster.expect_errors("cannot save .*a shard is unavailable")
     saver, stopper = cluster.connect(), cluster.connect()
     saver.sendall(resp("SAVE"))
     stopper.sendall(resp("SHUTDOWN", "SAVE"))

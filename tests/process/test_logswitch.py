@@ -36,6 +36,12 @@ def await_log(cluster):
     await_event("the log counts", lambda: not is_rewriting(cluster))
 
 
+def switch_off(cluster):
+    before = cluster.log().count("the WAL is off")
+    ask(cluster, "config_set", "appendonly", "no")
+    await_event("the log is closed", lambda: cluster.log().count("the WAL is off") > before)
+
+
 def setting(cluster, name="appendonly"):
     return ask(cluster, "config_get", name)[name]
 
@@ -86,14 +92,14 @@ def test_no_to_yes_and_back(make_cluster, mode):
     cluster.start_again()
     assert digest(cluster) == before
     client = cluster.client()
-    client.config_set("appendonly", "no")
-    await_event("the old log is put aside", lambda: "wal" not in logs(cluster))
-    client.set("late", 1)
+    switch_off(cluster)
+    assert client.set("late", 1) and client.save() and "wal" not in logs(cluster)
     assert cluster.stop() == 0
     cluster.start_again()
-    assert cluster.client().dbsize() == 0, "nothing stale is read"
+    assert cluster.client().get("late") == "1", "nothing stale is read"
     assert "the WAL was disabled earlier, and its old files are in" in cluster.log()
     assert cluster.stop() == 0
+    (cluster.directory / "dump.rdb").unlink()
     (cluster.directory / "wal").rename(cluster.directory / "empty")
     next(cluster.directory.glob("wal.off-*")).rename(cluster.directory / "wal")
     cluster.start_again()
@@ -129,9 +135,9 @@ def test_workers_killed_meanwhile(make_cluster, mode):
         load.await_progress(20)
         await_log(cluster)
         whole += setting(cluster) == "yes"
+        if i % 2 and setting(cluster) == "yes":
+            switch_off(cluster)
         cluster.client().config_set("appendonly", "no")
-        if i % 2:
-            await_event("no log is left", lambda: not {"wal", "wal.new"} & set(logs(cluster)))
         load.await_progress(20)
     assert whole > 0
     cluster.client().config_set("appendonly", "yes")
@@ -246,17 +252,11 @@ def test_what_is_answered_before_it_counts(make_cluster):
 
 
 def test_a_log_from_before(make_cluster):
-    """A start with `no` leaves it alone; it ends where a new one counts, and is kept."""
+    """One that was turned off ends where a new one counts, and is kept."""
     cluster = make_cluster(shards=2, appendonly="yes")
     cluster.client().set("old", 1)
-    cluster.settings["appendonly"] = "no"
-    assert cluster.stop() == 0
-    cluster.start_again()
-    assert "is not loaded because appendonly is no" in cluster.log()
-    for cluster.settings["appendonly"], keys in ("yes", ["old"]), ("no", []):
-        assert cluster.stop() == 0
-        cluster.start_again()
-        assert cluster.client().keys() == keys
+    switch_off(cluster)
+    cluster.client().delete("old")
     cluster.client().set("new", 1)
     cluster.client().config_set("appendonly", "yes")
     assert cluster.client().save()
@@ -281,9 +281,8 @@ def test_the_configuration_file(make_cluster):
     path.write_text("[server]\nappendonly = yes\n")
     cluster.ctl("reload")
     assert client.save() and logs(cluster) == ["wal"]
-    client.config_set("appendonly", "no")
+    switch_off(cluster)
     assert client.config_rewrite() and "appendonly = no" in path.read_text()
-    await_event("the old log is put aside", lambda: "wal" not in logs(cluster))
     # A SAVE just before the switch may be repeated to the RDB file. Switching back would end that with an error.
     await_event("no save is under way", lambda: not is_rewriting(cluster))
     client.config_set("appendonly", "yes")
@@ -305,8 +304,7 @@ def test_kept_memory_and_another_value(service):  # noqa: F811  pylint: disable=
         cluster.start_again()
         assert starts(cluster) == ["warm", "warm"] and digest(cluster) == before
         assert setting(cluster) == value
-        if value == "yes":
-            assert cluster.client().save()
+        assert cluster.client().save()
         assert ("wal" in logs(cluster)) == (value == "yes")
     cluster.manager.forget()
     kill_everything(cluster)

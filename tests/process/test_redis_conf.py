@@ -137,7 +137,7 @@ def test_refused(tmp_path, text, message):
 
 
 def test_options(make_cluster, tmp_path, monkeypatch):
-    node = make_cluster()
+    node = make_cluster(save=None)
     assert node.stop() == 0
     (tmp_path / "redis.conf").write_text("hz 11\nmaxmemory 2gb\nsave 7 7\n")
     program, *usual = node._command()  # pylint: disable=protected-access

@@ -79,7 +79,7 @@ def test_without_save_points_only_requests_write_the_dump(make_cluster):
     node = make_cluster(shards=1, config='appendonly yes\nsave ""\nauto-aof-rewrite-min-size 1kb\n')
     client = node.client()
     client.set("key", "x" * 100000)
-    await_event("an automatic checkpoint", lambda: client.info("persistence")["rdb_saves"] and is_idle(client))
+    await_event("an automatic checkpoint", lambda: client.info("persistence")["aof_rewrites"] and is_idle(client))
     assert shut_down(node) == 0 and not dump_of(node)
     node.start_again()
     assert shut_down(node, "SAVE") == 0 and b"key" in dump_of(node)

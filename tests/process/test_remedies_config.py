@@ -35,7 +35,6 @@ CASES = [
     ("statsd-address 127.0.0.1:8125\nstatsd-tags a:b\n", "statsd-format plain", "tags need statsd-format = dogstatsd", "statsd-format dogstatsd"),
     ("", "hz 9", "set bind * -::*", "bind * -::*"),
     ("appendonly yes\n", "aof-timestamp-enabled yes", "set archive", "archive archive"),
-    ("save 60 1\nstop-writes-on-bgsave-error yes\n", "appendonly no", "or set appendonly yes", "appendonly yes"),
     (MEMBER, "cluster-secret-file secret", "not both", ""),
     (MEMBER + "writers primary\n", "sentinel monitor a 127.0.0.1 6379 2", "as sentinel-config", "sentinel-config one.conf"),
     (MEMBER + "sentinel-config two.conf\n", "", "choose one with sentinel-master-name", "sentinel-master-name a"),

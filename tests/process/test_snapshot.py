@@ -203,20 +203,8 @@ def test_a_failed_save_keeps_the_file_and_the_server(make_cluster):
     with pytest.raises(redis.ResponseError, match="Errors trying to SHUTDOWN"):
         client.execute_command("SHUTDOWN")
     assert client.get("second") == "2"
-    assert cluster.stop() == 74
+    assert cluster.try_stop() is None and shutdown(cluster, "FORCE") == 74
     assert dump.read_bytes() == saved and not list(cluster.directory.glob("snapshot-*"))
-
-
-def test_a_save_after_a_crash_keeps_the_previous_file(make_cluster):
-    cluster = make_cluster(shards=2)
-    cluster.expect_errors(r"its data is LOST", r"COLD START", r"SIGSEGV")
-    client = cluster.client()
-    client.mset({f"k{i}": i for i in range(20)})
-    assert client.save()
-    saved = (cluster.directory / "dump.rdb").read_bytes()
-    cluster.await_successor(cluster.kill("worker", 1, signal.SIGSEGV)[0])
-    assert client.dbsize() < 20 and client.save() and client.save()
-    assert [p.read_bytes() for p in cluster.directory.glob("dump.rdb.*")] == [saved]
 
 
 def test_turning_the_wal_off_and_on(make_cluster):
@@ -240,6 +228,8 @@ def test_a_start_does_not_return_to_data_older_than_the_save(make_cluster, older
     cluster.settings["appendonly"] = "no"
     restarted(cluster).set("k", "new")
     assert cluster.stop() == 0
+    for retired in cluster.directory.glob("wal.off-*"):
+        retired.rename(cluster.directory / "wal")
     cluster.settings["appendonly"] = "yes"
     cluster.launch()
     assert cluster.process.wait(60) == 78 and f"is newer than {cluster.directory / older}" in cluster.log_path.read_text()
@@ -315,7 +305,7 @@ def test_a_replica_holds_the_data_of_a_master_at_node_memory(make_cluster):
     assert size_of(replica) == size_of(master.client())
 
 
-def test_a_crash_during_the_conversion_keeps_its_file(make_cluster, tmp_path):
+def test_a_crash_during_the_first_save_stops_the_server(make_cluster, tmp_path):
     programs, started, gate = tmp_path / "bin", tmp_path / "started", tmp_path / "gate"
     programs.mkdir()
     shutil.copy(BIN / "bulkheadd", programs)
@@ -325,14 +315,11 @@ def test_a_crash_during_the_conversion_keeps_its_file(make_cluster, tmp_path):
     exporter.write_text(f'#!/bin/sh\n: >{started}\nuntil [ -e {gate} ]; do sleep 0.02; done\nexec {BIN / exporter.name} "$@"\n')
     exporter.chmod(0o755)
     cluster = make_cluster(shards=2, programs=programs)
-    cluster.expect_errors(r"its data is LOST", r"COLD START", r"SIGSEGV")
+    cluster.expect_errors(r"SIGSEGV", r"has lost its", r"SIGKILL", r"held")
     client = cluster.client()
     client.mset({f"k{i}": i for i in range(20)})
     assert client.bgsave()
     await_event("the exporter starts", started.exists)
-    cluster.await_successor(cluster.kill("worker", 1, signal.SIGSEGV)[0])
+    cluster.kill("worker", 1, signal.SIGSEGV)
+    assert cluster.process.wait(60) == 70, "the file may appear at any moment, and the next save would replace it"
     gate.touch()
-    await_saves(client, 1)
-    saved = (cluster.directory / "dump.rdb").read_bytes()
-    assert client.dbsize() < 20 and client.save() and client.save()
-    assert [p.read_bytes() for p in cluster.directory.glob("dump.rdb.*")] == [saved]

@@ -34,7 +34,7 @@ class Mode:
 
 MODES = {
     "single": Mode({}, nodes=1),
-    "cache": Mode({"appendonly": "no", "maxmemory-policy": "volatile-lru"}, nodes=1),
+    "cache": Mode({"appendonly": "no", "save": "", "maxmemory-policy": "volatile-lru"}, nodes=1),
     "eventual": Mode({}),
     "causal": Mode({"consistency": "causal"}),
     "primary": Mode({"writers": "primary"}),

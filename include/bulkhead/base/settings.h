@@ -393,6 +393,8 @@ bool settings_rewrite_file(const struct settings *s, const struct buf *users, co
  * only. Returns 0 or a negative errno. */
 int settings_replace_file(const char *path, const struct buf *text);
 
+/* Returns the pairs of `save` that are in force, which by default depend on appendonly. */
+const char *settings_save_schedule(const struct settings *s);
 /* The value of `save`: after so many seconds, if there were so many changes. */
 struct settings_save_point {
 	uint64_t seconds, changes;
@@ -418,8 +420,8 @@ static inline bool settings_is_cache(const struct settings *s)
 }
 
 /* Has a pair of the setting `save` been reached, `seconds` after the last save? */
-bool settings_save_is_due(const char *text, uint64_t changes, uint64_t seconds);
-bool settings_has_save_points(const char *text);
+bool settings_save_is_due(const struct settings *s, uint64_t changes, uint64_t seconds);
+bool settings_has_save_points(const struct settings *s);
 
 /* Returns how many good peers a write needs. As in Redis, a replica needs none. */
 static inline unsigned settings_min_replicas(const struct settings *s)

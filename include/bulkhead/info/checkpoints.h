@@ -14,6 +14,7 @@ struct checkpoints {
 	uint64_t saved_ms;  /* all shards have one that is at least as new; 0: not all have one */
 	uint64_t took_ms;   /* the longest of the last ones */
 	uint64_t count;     /* of the shard that has made the fewest */
+	uint64_t saves;     /* RDB files written; without rdb-on-save, the same as `count` */
 	uint64_t bytes;     /* of all files */
 	uint64_t changes;   /* since the last ones */
 	uint64_t log_bytes; /* that the logs hold beyond them */

@@ -24,6 +24,9 @@ enum { NODE_SMALL_WRITE_BYTES = 1 << 20 };
 #define ERR_NOT_A_MEMBER "READONLY this node is leaving its cluster or was removed from it"
 #define ERR_RULE_CHANGING \
 	"READONLY this node takes writes once all members have its new colocate rule"
+#define ERR_SAVE_FAILED \
+	"MISCONF the last save of the RDB file failed, so stop-writes-on-bgsave-error refuses " \
+	"writes until one succeeds. The server log has the cause"
 #define ERR_LEFT_MEANWHILE \
 	"ERR this node began to leave its cluster during the write, which may not have " \
 	"reached the other members"
@@ -61,7 +64,8 @@ struct node_exports {
 	/* Of the file that the setting rdb-on-save asks for: how many saves the last attempt
 	 * covers, how it ended, and when the last good one did. */
 	_Atomic uint64_t tried_saves, saved_ms;
-	_Atomic uint32_t has_failed, pad;
+	_Atomic uint32_t has_failed;
+	_Atomic uint32_t saves; /* how often that file has been written */
 };
 
 /* The copy of logs and checkpoints in an archive, by what the archiver has reported last. Times are
@@ -126,9 +130,9 @@ struct node_start {
 
 struct node_shutdown {
 	_Atomic uint64_t is_final;   /* the node is stopping, and not for an upgrade */
-	_Atomic uint64_t is_waiting; /* for lagging peers; proxies hold writes */
+	_Atomic uint64_t is_waiting; /* for lagging peers or a save; proxies hold writes */
 	_Atomic uint64_t until_ms;   /* monotonic: the end of the wait; 0: there is no shutdown */
-	_Atomic uint64_t aborts;     /* SHUTDOWN ABORT commands that have taken effect */
+	_Atomic uint64_t aborts;     /* shutdowns that SHUTDOWN ABORT or a failed save has ended */
 };
 
 struct clockpage {
@@ -166,6 +170,8 @@ struct clockpage {
 	_Atomic uint32_t is_memory_kept;
 	/* Counts the reshards for another placement rule. It changes only while no worker runs. */
 	_Atomic uint32_t rule_changes;
+	/* A WAL has made no progress for so long that writes may fail. */
+	_Atomic uint32_t is_wal_stalled;
 	/* The data that each shard may keep, by the last measurement (ADR 162). 0: not known. */
 	_Alignas(64) _Atomic uint64_t allowance_bytes[BH_SHARDS_MAX];
 };
@@ -183,6 +189,10 @@ static inline const char *clockpage_write_refusal(const struct clockpage *page)
 		return ERR_NOT_A_MEMBER;
 	return page->is_changing_rule ? ERR_RULE_CHANGING : NULL;
 }
+
+struct settings;
+/* Returns true while stop-writes-on-bgsave-error refuses clients' writes. Any process. */
+bool clockpage_save_refuses_writes(const struct clockpage *page, const struct settings *s);
 
 /* Time since the supervisor started. A step of the system clock does not change it. */
 uint64_t clockpage_uptime_ms(const struct clockpage *page);

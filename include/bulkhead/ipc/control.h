@@ -172,7 +172,10 @@ struct control_go {
 	 * memory, and its files hold nothing from before. */
 	uint32_t log, log_is_new;
 	uint64_t load_limit; /* workers: bytes that the node may use during recovery; 0: any */
-	uint32_t command_count, pad; /* commands that every process of the node knows */
+	uint32_t command_count; /* commands that every process of the node knows */
+	/* workers: exit with EX_DATAERR if the shard's memory cannot be kept, because it has no WAL
+	 * and must not be served empty */
+	uint32_t must_keep_memory;
 };
 struct control_ready {
 	uint64_t keys, bytes;

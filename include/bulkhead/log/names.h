@@ -7,7 +7,7 @@
 
 #define LOG_DIR "wal"
 #define LOG_NEW_DIR "wal.new"     /* becomes LOG_DIR when it is complete */
-#define LOG_OLD_PREFIX "wal.off-" /* and a time: was LOG_DIR until the log was turned off */
+#define LOG_OLD_PREFIX "wal.off-" /* and a time: was LOG_DIR until other data replaced it */
 #define LOG_SUFFIX ".log"
 #define CHECKPOINT_SUFFIX ".checkpoint"
 #define ESCROW_NAME "escrow" /* in LOG_DIR: log/escrow.h */

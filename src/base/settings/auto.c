@@ -35,13 +35,6 @@ void settings_init_fixed(struct settings *s)
 			panic("default of setting %s: %s", settings_rows[id].name, reason);
 }
 
-void settings_expect_redis(struct settings *s)
-{
-	s->is_from_redis = true;
-	if (!s->is_given[SETTING_ID_rdb_on_save])
-		s->rdb_on_save = RDB_ON_SAVE_REDIS;
-}
-
 static int clamp(int v, int min, int max)
 {
 	return v < min ? min : v > max ? max : v;

@@ -65,7 +65,7 @@ static bool save_points_are_good(const struct settings *s, char *reason)
 {
 	struct settings_save_point points[SETTINGS_SAVE_POINTS_MAX];
 
-	return settings_save_points(s->save, points) >= 0 ||
+	return settings_save_points(settings_save_schedule(s), points) >= 0 ||
 	       settings_refuse(reason, "Invalid save parameters");
 }
 

@@ -142,7 +142,12 @@ static void report_value(const struct settings *s, int id, const char *name, siz
 	char value[SETTINGS_VALUE_MAX];
 	size_t len = settings_get(s, (enum settings_id)id, value);
 
-	fn(arg, name, name_len, value, len);
+	/* Redis' tools read `save` as pairs of numbers. */
+	if (id == SETTING_ID_save)
+		fn(arg, name, name_len, settings_save_schedule(s),
+		   strlen(settings_save_schedule(s)));
+	else
+		fn(arg, name, name_len, value, len);
 }
 
 static void get_exact(const struct settings *s, const struct settings_text *name,

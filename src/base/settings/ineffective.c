@@ -29,11 +29,6 @@ static bool ignores_priority(const struct settings *s)
 	return s->replica_priority != 0 && is_member(s) && !cluster_mode(s).has_one_role;
 }
 
-static bool has_only_snapshots(const struct settings *s)
-{
-	return !s->appendonly && settings_has_save_points(s->save);
-}
-
 #define NOT_ANNOUNCED "it applies outside cluster mode; see cluster-announce-ip"
 
 static const struct rule {
@@ -59,8 +54,6 @@ static const struct rule {
 	{ SETTING_ID_inert_oom_score_adj, "no", NULL, "use OOMScoreAdjust= in the systemd unit" },
 	{ SETTING_ID_inert_replica_ignore_maxmemory, "yes", is_member,
 	  "only a primary evicts keys" },
-	{ SETTING_ID_inert_stop_writes_on_bgsave_error, "no", has_only_snapshots,
-	  "writes go on after a failed save; watch bulkheadctl health, or set appendonly yes" },
 	{ SETTING_ID_inert_syslog_enabled, "no", NULL,
 	  "the log goes to logfile or standard error" },
 	{ SETTING_ID_replica_announce_ip, "", is_cluster, NOT_ANNOUNCED },

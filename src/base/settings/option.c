@@ -136,7 +136,7 @@ static bool apply_directive(struct settings *s, struct option *o, bool is_repeat
 		return settings_refuse(reason, "%.*s: %.*s", o->name_len, o->text,
 				       SETTINGS_REASON_MAX - 64, why);
 	if ((d->id == SETTING_ID_save && s->save[0]) || d->id == SETTING_ID_dbfilename)
-		settings_expect_redis(s);
+		s->is_from_redis = true;
 	if (d->is_inert)
 		log_info("the option %.*s has no effect in Bulkhead", o->name_len, o->text);
 	return true;

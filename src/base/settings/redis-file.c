@@ -21,9 +21,6 @@
 #include "bulkhead/base/num.h"
 #include "bulkhead/base/password_note.h"
 
-/* Redis saves at these points unless its file has others. */
-#define REDIS_SAVE_POINTS "3600 1 300 100 60 10000"
-
 enum { INCLUDE_DEPTH_MAX = 8, INCLUDED_FILES_MAX = 256, NOTICE_BYTES_MAX = 1500 };
 
 struct redis_parse {
@@ -330,9 +327,9 @@ static struct redis_parse begin_parse(struct settings_parse *p)
 {
 	struct settings *s = p->s;
 
-	if (!s->is_given[SETTING_ID_save] && !s->save[0])
+	if (!s->is_given[SETTING_ID_save] && strcmp(s->save, SAVE_WITHOUT_WAL) == 0)
 		strcpy(s->save, REDIS_SAVE_POINTS);
-	settings_expect_redis(s);
+	s->is_from_redis = true;
 	return (struct redis_parse){ .p = p, .has_save = s->is_given[SETTING_ID_save] };
 }
 

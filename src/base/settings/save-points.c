@@ -27,10 +27,17 @@ int settings_save_points(const char *text, struct settings_save_point ret[SETTIN
 	return n;
 }
 
-bool settings_save_is_due(const char *text, uint64_t changes, uint64_t seconds)
+const char *settings_save_schedule(const struct settings *s)
+{
+	if (strcmp(s->save, SAVE_WITHOUT_WAL) != 0)
+		return s->save;
+	return s->appendonly ? "" : REDIS_SAVE_POINTS;
+}
+
+bool settings_save_is_due(const struct settings *s, uint64_t changes, uint64_t seconds)
 {
 	struct settings_save_point points[SETTINGS_SAVE_POINTS_MAX];
-	int n = settings_save_points(text, points);
+	int n = settings_save_points(settings_save_schedule(s), points);
 
 	for (int i = 0; i < n; i++) {
 		if (changes >= points[i].changes && seconds >= points[i].seconds)
@@ -39,7 +46,7 @@ bool settings_save_is_due(const char *text, uint64_t changes, uint64_t seconds)
 	return false;
 }
 
-bool settings_has_save_points(const char *text)
+bool settings_has_save_points(const struct settings *s)
 {
-	return settings_save_is_due(text, UINT64_MAX, UINT64_MAX);
+	return settings_save_is_due(s, UINT64_MAX, UINT64_MAX);
 }

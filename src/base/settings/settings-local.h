@@ -104,8 +104,9 @@ bool settings_refuse(char reason[SETTINGS_REASON_MAX], const char *fmt, ...)
 /* Tells whether two sets hold the same value. */
 bool settings_equal(const struct settings *a, const struct settings *b, enum settings_id id);
 
-/* The configuration was written for Redis, so its backup jobs expect a current RDB file. */
-void settings_expect_redis(struct settings *s);
+/* The default of `save`, and the one that Redis has. */
+#define SAVE_WITHOUT_WAL "without-wal"
+#define REDIS_SAVE_POINTS "3600 1 300 100 60 10000"
 
 /* Sets the defaults that do not depend on the machine; the others are 0 and marked is_auto. */
 void settings_init_fixed(struct settings *s);

@@ -71,12 +71,8 @@ void latency_graph(const char *event, const struct latency_series *s, uint64_t n
 		   struct buf *out);
 
 #define ERR_SHUTDOWN "ERR Errors trying to SHUTDOWN. Check logs."
-/* Asks the supervisor to stop the node. False: the request could not be sent. */
-bool shutdown_request(uint32_t flags);
 /* Answers the clients of a shutdown that was aborted, or closes them if the proxy stops. */
 void shutdown_cron(void);
-/* SAVE, then shutdown_request(). The client gets ERR_SHUTDOWN if either fails. */
-void save_then_shut_down(struct client *c, uint32_t flags);
 /* Answers the saves that have ended, without waiting for their timer. */
 void save_review(void);
 

@@ -1,6 +1,8 @@
 /* The connection itself: PING, ECHO, SELECT, QUIT, RESET. */
 #include <stdint.h>
 
+#include "bulkhead/base/cluster_mode.h"
+#include "bulkhead/command/exec.h"
 #include "bulkhead/resp/writer.h"
 #include "commands.h"
 #include "multi/transaction.h"
@@ -13,12 +15,38 @@
 #include "routing/blocked.h"
 #include "routing/peer_wait.h"
 #include "routing/saving.h"
+#include "routing/shards.h"
 #include "session/ending.h"
+
+/* Sentinel and load balancers judge a server by PING alone, so it fails while writes do. Sentinel
+ * takes LOADING and MASTERDOWN for signs of life, which rules those codes out. A cluster member
+ * hands over by itself when it loses a shard, and keeps its clients for the other shards. */
+static const char *ping_refusal(void)
+{
+	if (clockpage_save_refuses_writes(proxy.clock, &proxy.settings))
+		return ERR_SAVE_FAILED;
+	for (unsigned i = 0; i < proxy.shard_count && proxy.settings.appendonly; i++) {
+		const char *refusal = exec_log_refusal(proxy.shards[i].page);
+		if (refusal)
+			return refusal;
+	}
+	if (proxy.clock->is_wal_stalled)
+		return ERR_LOG_FULL;
+	if (shards_outage() && !cluster_mode(&proxy.settings).is_member)
+		return "WORKERLOST a shard is unavailable; see bulkheadctl health";
+	return NULL;
+}
 
 void proxy_ping(struct client *c, uint32_t argc, const struct arg *argv)
 {
 	if (argc > 2) {
 		client_error(c, "ERR wrong number of arguments for 'ping' command");
+		return;
+	}
+	const bool is_probe = !c->is_sentinel && !pubsub_is_on(c) && !c->answering;
+	const char *refusal = is_probe ? ping_refusal() : NULL;
+	if (refusal) {
+		client_error(c, refusal);
 		return;
 	}
 	if (c->resp == 2 && pubsub_is_on(c)) {

@@ -12,7 +12,6 @@
 #include <string.h>
 
 #include "bulkhead/base/list.h"
-#include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/info/checkpoints.h"
 #include "bulkhead/resp/writer.h"
@@ -24,7 +23,6 @@
 #include "routing/route.h"
 #include "routing/scripts.h"
 #include "routing/shards.h"
-#include "session/ending.h"
 #include "session/session.h"
 
 #define NEEDS_WAL "ERR reloading from disk requires appendonly yes"
@@ -116,9 +114,7 @@ struct save {
 	struct list link;
 	struct pending *reply;
 	bool is_asked, with_checkpoint, has_wal;
-	bool is_reload;      /* the shards are expected to go down */
-	bool then_shut_down; /* with these flags, instead of a reply */
-	uint32_t shutdown_flags;
+	bool is_reload; /* the shards are expected to go down */
 	/* checkpoint_words.answered and .reloaded */
 	uint64_t saved[BH_SHARDS_MAX], reloaded[BH_SHARDS_MAX];
 	/* checkpoints.rdb_number when all shards had saved. 0: not yet */
@@ -130,11 +126,7 @@ static struct ev_timer look_timer;
 
 static void end(struct save *s, const char *error, size_t len)
 {
-	if (s->then_shut_down && (error || !shutdown_request(s->shutdown_flags)))
-		resp_write_error(&s->reply->reply, ERR_SHUTDOWN);
-	else if (s->then_shut_down && s->reply->client)
-		client_end(s->reply->client);
-	else if (error)
+	if (error)
 		resp_write_error_n(&s->reply->reply, error, len);
 	else
 		resp_write_ok(&s->reply->reply);
@@ -250,21 +242,20 @@ static void wait_or_refuse(struct client *c)
 	client_park(c);
 }
 
-/* Answers when all shards have done it. NULL: an error was answered, or the client is parked. */
-static struct save *have_done(struct client *c, enum command_id id, const char *arg,
-			      bool with_checkpoint)
+/* Answers when all shards have done it. */
+static void have_done(struct client *c, enum command_id id, const char *arg, bool with_checkpoint)
 {
 	const struct command *cmd = &command_table[id];
 	const struct arg words[] = { arg_of(cmd->name), arg_of(arg) };
 	if (id == COMMAND_shard_reload && !proxy.settings.appendonly) {
 		client_error(c, NEEDS_WAL);
-		return NULL;
+		return;
 	}
 	if (!has_all_shards(c))
-		return NULL;
+		return;
 	if (!route_silently(c, cmd, 2, words)) {
 		wait_or_refuse(c);
-		return NULL;
+		return;
 	}
 	struct save *s = mem_calloc(1, sizeof(*s));
 	c->last->on_done = on_asked;
@@ -279,7 +270,6 @@ static struct save *have_done(struct client *c, enum command_id id, const char *
 		ev_timer_start(proxy.loop, &look_timer);
 	}
 	list_append(&all_saves, &s->link);
-	return s;
 }
 
 void proxy_save(struct client *c, uint32_t argc, const struct arg *argv)
@@ -287,23 +277,6 @@ void proxy_save(struct client *c, uint32_t argc, const struct arg *argv)
 	(void)argc;
 	(void)argv;
 	have_done(c, COMMAND_shard_checkpoint, "OK", true);
-}
-
-void save_then_shut_down(struct client *c, uint32_t flags)
-{
-	const char *outage = shards_outage();
-	if (outage) {
-		log_warn("SHUTDOWN cannot save first: %s", outage);
-		client_error(c, ERR_SHUTDOWN);
-		return;
-	}
-	struct save *s = have_done(c, COMMAND_shard_checkpoint, "OK", true);
-	if (!s)
-		return;
-	log_info("SHUTDOWN by client %llu at %s: saving first", (unsigned long long)c->public_id,
-		 c->peer);
-	s->then_shut_down = true;
-	s->shutdown_flags = flags;
 }
 
 void proxy_debug_reload(struct client *c, uint32_t argc, const struct arg *argv)

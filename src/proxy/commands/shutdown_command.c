@@ -9,10 +9,9 @@
 #include "reply/pending.h"
 #include "reply/reply.h"
 #include "session/ending.h"
-#include "session/loader.h"
 #include "session/session.h"
 
-/* A client that is answered only if the shutdown is aborted. */
+/* A client that is answered only if the shutdown is aborted, or its save fails. */
 struct waiter {
 	struct list link;
 	struct pending *reply;
@@ -44,14 +43,6 @@ static bool parse_shutdown(uint32_t argc, const struct arg *argv, uint32_t *flag
 	       (*flags & (SHUTDOWN_SAVE | SHUTDOWN_NOSAVE)) != (SHUTDOWN_SAVE | SHUTDOWN_NOSAVE);
 }
 
-/* Without a WAL, a failed save must keep the server running, so it comes before the stop. */
-static bool saves_first(uint32_t flags)
-{
-	return !proxy.settings.appendonly && !(flags & (SHUTDOWN_NOSAVE | SHUTDOWN_FORCE)) &&
-	       !loader_is_active() &&
-	       ((flags & SHUTDOWN_SAVE) || settings_has_save_points(proxy.settings.save));
-}
-
 /* With a WAL, everything is on disk after the stop unless the disk fails. */
 static bool would_lose_data(uint32_t flags)
 {
@@ -74,18 +65,13 @@ static bool would_lose_data(uint32_t flags)
 	return false;
 }
 
-bool shutdown_request(uint32_t flags)
-{
-	const struct control_request request = { .flags = flags };
-	return outbox_send(CONTROL_SHUTDOWN, &request, sizeof(request), NULL, 0);
-}
-
 /* Returns false if the request cannot be sent. */
 static bool request_and_wait(struct client *c, uint32_t flags)
 {
 	struct waiter w = { .aborts = proxy.clock->shutdown.aborts,
 			    .is_abort = (flags & SHUTDOWN_ABORT) != 0 };
-	if (!shutdown_request(flags))
+	const struct control_request request = { .flags = flags };
+	if (!outbox_send(CONTROL_SHUTDOWN, &request, sizeof(request), NULL, 0))
 		return false;
 	log_info("SHUTDOWN%s by client %llu at %s", w.is_abort ? " ABORT" : "",
 		 (unsigned long long)c->public_id, c->peer);
@@ -122,8 +108,6 @@ void proxy_shutdown(struct client *c, uint32_t argc, const struct arg *argv)
 	} else if (flags & SHUTDOWN_ABORT) {
 		if (!proxy.clock->shutdown.is_waiting || !request_and_wait(c, flags))
 			client_error(c, "ERR No shutdown in progress.");
-	} else if (saves_first(flags)) {
-		save_then_shut_down(c, flags);
 	} else if (would_lose_data(flags) || !request_and_wait(c, flags)) {
 		client_error(c, ERR_SHUTDOWN);
 	}

@@ -501,11 +501,11 @@ bool export_refused(const struct control_message *msg)
 	return true;
 }
 
-/* What rdb-on-save asks for. Save points retry a failed file, but rarely: each attempt may fill the
- * disk that the WAL needs. */
+/* What rdb-on-save asks for. Save points retry a failed file. While writes go on they do so rarely,
+ * because each attempt may fill the disk that the WAL needs. */
 static void begin_saved(void)
 {
-	enum { RETRY_MS = 60000 };
+	enum { RETRY_MS = 60000, URGENT_RETRY_MS = 5000 };
 	static uint64_t asked_ms;
 	const struct node_exports *last = &proxy.clock->exports;
 	struct checkpoints s;
@@ -514,9 +514,10 @@ static void begin_saved(void)
 		return;
 	checkpoints_look(stats_view(), &s);
 	uint64_t tried = atomic_load_explicit(&last->tried_saves, memory_order_acquire);
+	const bool is_urgent = clockpage_save_refuses_writes(proxy.clock, &proxy.settings);
 	bool is_retry_due = atomic_load_explicit(&last->has_failed, memory_order_relaxed) != 0 &&
-			    proxy.mono_ms - asked_ms > RETRY_MS &&
-			    settings_has_save_points(proxy.settings.save);
+			    proxy.mono_ms - asked_ms > (is_urgent ? URGENT_RETRY_MS : RETRY_MS) &&
+			    settings_has_save_points(&proxy.settings);
 	if (!s.is_wal_new && (s.rdb_number > tried || is_retry_due) &&
 	    ask(s.rdb_number > tried ? s.rdb_number : tried, 0))
 		asked_ms = proxy.mono_ms;

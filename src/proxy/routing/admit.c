@@ -36,7 +36,8 @@ static bool may_take_memory(uint32_t flags)
 bool admit_is_open(void)
 {
 	return !replicaof_refuses_writes() && proxy.settings.min_replicas_to_write == 0 &&
-	       !pause_holds(CMD_WRITE) && !budget_awaits_eviction() && !throttle_is_on();
+	       !pause_holds(CMD_WRITE) && !budget_awaits_eviction() && !throttle_is_on() &&
+	       !clockpage_save_refuses_writes(proxy.clock, &proxy.settings);
 }
 
 enum admission admit(const struct admit_request *r)
@@ -44,6 +45,8 @@ enum admission admit(const struct admit_request *r)
 	const bool is_client_write = (r->flags & CMD_WRITE) && !r->is_of_loader;
 	if (is_client_write && replicaof_refuses_writes())
 		return ADMIT_READ_ONLY;
+	if (is_client_write && clockpage_save_refuses_writes(proxy.clock, &proxy.settings))
+		return ADMIT_UNSAVED;
 	if (is_client_write && lacks_replicas(r))
 		return ADMIT_NO_REPLICAS;
 	if (pause_holds(r->flags))

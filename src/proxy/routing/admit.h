@@ -10,6 +10,7 @@
 enum admission {
 	ADMIT_RUN,
 	ADMIT_READ_ONLY,   /* refused: the node follows a Redis */
+	ADMIT_UNSAVED,     /* refused: stop-writes-on-bgsave-error */
 	ADMIT_NO_REPLICAS, /* refused: min-replicas-to-write */
 	ADMIT_PAUSED,      /* held: CLIENT PAUSE, MIGRATE or a shutdown */
 	ADMIT_EVICTING,    /* held: a full cache makes room first */

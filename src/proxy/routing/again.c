@@ -197,6 +197,8 @@ static bool try(struct again *a)
 	switch (verdict) {
 	case ADMIT_READ_ONLY:
 		return refuse(p, ERR_READ_ONLY_REPLICA);
+	case ADMIT_UNSAVED:
+		return refuse(p, ERR_SAVE_FAILED);
 	case ADMIT_NO_REPLICAS:
 		return refuse(p, ERR_NO_REPLICAS);
 	case ADMIT_PAUSED:

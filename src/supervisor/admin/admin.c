@@ -564,14 +564,14 @@ void admin_open(struct supervisor *sup, int inherited_fd, admin_run_fn run)
 	ev_io_start(sup->loop, &admin->acceptor);
 }
 
-void admin_stop_aborted(struct supervisor *sup)
+void admin_stop_aborted(struct supervisor *sup, const char *why)
 {
 	list_each_safe (it, &sup->admin->clients) {
 		struct admin_client *client = list_container(it, struct admin_client, link);
 
 		if (!client->waits_for_stop)
 			continue;
-		admin_err(client, "the shutdown was aborted by SHUTDOWN ABORT\n");
+		admin_err(client, "the shutdown was aborted %s\n", why);
 		admin_end(client, 1);
 	}
 }

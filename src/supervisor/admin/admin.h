@@ -65,7 +65,7 @@ struct admin {
 void admin_open(struct supervisor *sup, int inherited_fd, admin_run_fn run);
 
 /* The node does not stop after all: fails the clients that wait for that. */
-void admin_stop_aborted(struct supervisor *sup);
+void admin_stop_aborted(struct supervisor *sup, const char *why);
 
 /* The node has stopped: ends all connections and removes the socket.
  * `bulkheadctl stop` prints `warning`, unless that is NULL. */

@@ -237,8 +237,7 @@ bool options_read(const struct options *options, struct settings *s, struct buf 
 		is_good = settings_parse_file(s, options->config_path, lines, errors);
 	/* A file in our own format was written for our defaults, whatever the options are. */
 	if (options->config_path && !s->is_from_redis)
-		s->is_given[SETTING_ID_appendonly] = s->is_given[SETTING_ID_rdb_on_save] =
-			s->is_given[SETTING_ID_bind] = true;
+		s->is_given[SETTING_ID_appendonly] = s->is_given[SETTING_ID_bind] = true;
 	memcpy(sentinel_config, s->sentinel_config, sizeof(sentinel_config));
 	s->reading = SETTING_FROM_ENVIRONMENT;
 	is_good &= settings_apply_environment(s, options->environment, options->start_dir, errors);

@@ -26,11 +26,11 @@
 #include "gossip/former_names.h"
 #include "gossip/member_file.h"
 #include "gossip/rollback_file.h"
-#include "jobs/snapshots.h"
 #include "process/crashes.h"
 #include "process/handover.h"
 #include "process/restart.h"
 #include "process/roles.h"
+#include "process/shard_loss.h"
 #include "search/search.h"
 #include "shm/memory.h"
 #include "shm/segments.h"
@@ -109,6 +109,8 @@ static void send_go(struct slot *slot)
 	BH_ASSERT(slot->pid != 0 && !slot->is_granted);
 	if (slot->role == ROLE_WORKER)
 		logswitch_greet(slot, &go);
+	if (slot->role == ROLE_WORKER && !logswitch_has_shard(slot))
+		go.must_keep_memory = shard_loss_stops_node(slot->sup);
 	if (slot->role == ROLE_WORKER && slot->start.mode != START_WARM)
 		go.load_limit = memory_load_limit(slot->sup);
 	channel_send_tail(&slot->channel, CONTROL_GO, &go, sizeof(go), former_names()->data,
@@ -244,8 +246,6 @@ void handshake_ready(struct slot *slot, const struct control_ready *ready)
 	/* A worker that could not use the memory it was told to use has started cold. */
 	if (slot->role == ROLE_WORKER && ready->mode == START_COLD)
 		slot->start.mode = START_COLD;
-	if (slot->role == ROLE_WORKER && ready->mode == START_COLD && slot->log == 0)
-		snapshots_shard_lost(slot->sup);
 	if (slot->role == ROLE_WORKER && ready->mode == START_COLD &&
 	    (slot->log == 0 || !logswitch_has_shard(slot)))
 		crashes_note_loss(slot->sup, LOSS_OF_KEYS, slot->index);

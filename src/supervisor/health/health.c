@@ -290,6 +290,9 @@ static void check_saves(const struct supervisor *sup, struct health *h)
 	if (s->appendonly ? s->rdb_on_save && page->exports.has_failed : page->snapshots.has_failed)
 		add(h, HEALTH_SAVE_FAILED, "",
 		    "the last save of the RDB file failed; see the server log");
+	if (clockpage_save_refuses_writes(page, s))
+		add(h, HEALTH_WRITES_STOPPED, "",
+		    "writes are refused until a save succeeds (stop-writes-on-bgsave-error)");
 	if (s->appendonly && page->escrow.is_missing)
 		add(h, HEALTH_ESCROW_FAILED, "",
 		    "pending cross-shard transactions cannot be saved; see the server log");

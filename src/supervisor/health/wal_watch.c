@@ -12,6 +12,7 @@
 
 enum {
 	STALL_MS = 5000,    /* appendfsync everysec advances once a second */
+	REFUSAL_MS = 10000, /* for which a write waits for room in the WAL before it fails */
 	TICK_MAX_MS = 1000, /* a longer tick suggests that the whole machine was paused */
 };
 
@@ -55,6 +56,12 @@ static void watch_shard(struct supervisor *sup, uint32_t shard, uint32_t elapsed
 
 void wal_watch_tick(struct supervisor *sup, uint32_t elapsed_ms)
 {
-	for (uint32_t i = 0; i < sup->shards; i++)
+	bool is_stalled = false;
+
+	for (uint32_t i = 0; i < sup->shards; i++) {
 		watch_shard(sup, i, elapsed_ms);
+		is_stalled |= sup->wal_watch[i].waited_ms >= REFUSAL_MS;
+	}
+	if (sup->segments.clock_map->is_wal_stalled != is_stalled)
+		sup->segments.clock_map->is_wal_stalled = is_stalled;
 }

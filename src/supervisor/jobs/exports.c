@@ -20,6 +20,7 @@
 #include "bulkhead/base/io.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
+#include "bulkhead/base/panic.h"
 #include "bulkhead/base/pools.h"
 #include "bulkhead/ipc/export.h"
 
@@ -29,6 +30,7 @@
 #include "operations/operations.h"
 #include "process/roles.h"
 #include "process/spawn.h"
+#include "systemd/notify.h"
 #include "upgrade/state.h"
 #include "wal/logswitch_state.h"
 
@@ -50,7 +52,8 @@ struct exports {
 	ev_io opened;
 	uint64_t saves;   /* as in struct control_export */
 	bool is_snapshot; /* the exporter reads the files of snapshots.c */
-	bool is_last;     /* it writes dbfilename after the workers have stopped */
+	bool is_cancelled;
+	bool is_last; /* it writes dbfilename after the workers have stopped */
 };
 
 static struct node_exports *words(const struct exports *x)
@@ -110,6 +113,7 @@ static void note_end(struct exports *x, bool is_good)
 		atomic_store_explicit(&n->has_failed, !is_good, memory_order_relaxed);
 		if (is_good)
 			atomic_store_explicit(&n->saved_ms, clock_real_ms(), memory_order_relaxed);
+		atomic_fetch_add_explicit(&n->saves, is_good, memory_order_relaxed);
 		atomic_store_explicit(&n->tried_saves, x->saves, memory_order_release);
 	}
 	atomic_store_explicit(&n->begun_ms, 0, memory_order_release);
@@ -128,7 +132,7 @@ static void on_death(void *owner, const siginfo_t *info)
 	bool is_good;
 
 	is_good = info->si_code == CLD_EXITED && info->si_status == 0;
-	if (info->si_code != CLD_EXITED)
+	if (info->si_code != CLD_EXITED && !x->is_cancelled)
 		log_error("the exporter (pid %d) was killed by signal %d; the dataset is not "
 			  "affected",
 			  (int)info->si_pid, info->si_status);
@@ -143,7 +147,7 @@ static void on_death(void *owner, const siginfo_t *info)
 	}
 	if (x->is_snapshot)
 		snapshots_exported(x->sup, is_good);
-	x->is_snapshot = false;
+	x->is_snapshot = x->is_cancelled = false;
 	x->sup->node_hooks->helper_ended(x->sup);
 }
 
@@ -354,7 +358,53 @@ int exports_convert_snapshot(struct supervisor *sup, int orders, int files)
 	return 0;
 }
 
+bool exports_convert_wal(struct supervisor *sup)
+{
+	char memory[24];
+	char *argv[] = { (char *)"bulkhead-export",
+			 (char *)"--stopped",
+			 (char *)"--memory",
+			 memory,
+			 (char *)"--to",
+			 sup->settings.dbfilename,
+			 sup->dir,
+			 NULL };
+
+	snprintf(memory, sizeof(memory), "%" PRIu64,
+		 pool_limit(POOL_EXPORT, sup->settings.node_memory));
+	return exports_run_at_start(sup, argv);
+}
+
+bool exports_run_at_start(struct supervisor *sup, char **argv)
+{
+	enum { PATIENCE_MS = 30000 }; /* that systemd is asked for at a time */
+	const struct helper exporter = { .argv = argv,
+					 .in = STDIN_FILENO,
+					 .out = STDOUT_FILENO,
+					 .hold = STDERR_FILENO,
+					 .nice = EXPORTER_NICE };
+	struct child child = { 0 };
+	siginfo_t info;
+	const int err = child_start(sup, &child, &exporter);
+
+	if (err != 0)
+		fatal(EX_OSERR, "cannot start bulkhead-export: %s", strerror(-err));
+	while (!child_wait(&child, PATIENCE_MS / 2, &info))
+		notify_send("EXTEND_TIMEOUT_USEC=%d", PATIENCE_MS * 1000);
+	if (info.si_code != CLD_EXITED)
+		log_error("bulkhead-export was killed by signal %d; if memory ran out, stop and "
+			  "start the service: a restart keeps the old data in memory meanwhile",
+			  info.si_status);
+	return info.si_code == CLD_EXITED && info.si_status == 0;
+}
+
 /* ---- the node stops ------------------------------------------------------------------------- */
+
+void exports_cancel(struct supervisor *sup)
+{
+	sup->exports->is_cancelled = true;
+	child_signal(&sup->exports->child, SIGKILL);
+}
 
 static int inspect_wal(struct disk_job *job)
 {

@@ -17,6 +17,14 @@ void exports_asked(struct slot *proxy, const struct control_export *request);
  * snapshots_exported() follows, or a negative errno. */
 int exports_convert_snapshot(struct supervisor *sup, int orders, int files);
 
+/* Kills the exporter, which must be running. Its client gets an incomplete file. */
+void exports_cancel(struct supervisor *sup);
+
+/* Runs bulkhead-export to its end, before any worker has started. Returns true on success. */
+bool exports_run_at_start(struct supervisor *sup, char **argv);
+/* Uses that to write dbfilename from the WAL. */
+bool exports_convert_wal(struct supervisor *sup);
+
 /* Is an exporter about to open files of the logs? Then none may be removed. */
 bool exports_hold_files(const struct supervisor *sup);
 

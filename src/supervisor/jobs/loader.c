@@ -23,6 +23,7 @@
 #include "bulkhead/log/names.h"
 
 #include "disk/disk.h"
+#include "jobs/exports.h"
 #include "jobs/loader_wal.h"
 #include "process/crashes.h"
 #include "process/spawn.h"
@@ -70,22 +71,22 @@ static bool precedes_save(const struct supervisor *sup, const char *name, const 
 }
 
 /* When a file, or the newest file of a directory, was last modified. */
-static time_t modified_s(const struct supervisor *sup, const char *name)
+static struct timespec modified(const struct supervisor *sup, const char *name)
 {
 	const int fd = openat(sup->dir_fd, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	DIR *dir = fd >= 0 ? fdopendir(fd) : NULL;
-	time_t newest = 0;
+	struct timespec newest = { 0 };
 	struct stat st;
 
 	if (!dir) {
 		if (fd >= 0)
 			close(fd);
-		return fstatat(sup->dir_fd, name, &st, 0) == 0 ? st.st_mtime : 0;
+		return fstatat(sup->dir_fd, name, &st, 0) == 0 ? st.st_mtim : newest;
 	}
 	for (const struct dirent *e; (e = readdir(dir));) {
 		if (e->d_name[0] != '.' && fstatat(fd, e->d_name, &st, 0) == 0 &&
-		    st.st_mtime > newest)
-			newest = st.st_mtime;
+		    is_before(&newest, &st.st_mtim))
+			newest = st.st_mtim;
 	}
 	closedir(dir);
 	return newest;
@@ -101,7 +102,7 @@ static void check_aof_age(const struct supervisor *sup, const char *name)
 	if (precedes_save(sup, name, SNAPSHOT_RDB_ID_NAME))
 		refuse_older(sup, name);
 	if (!s->is_given[SETTING_ID_appendonly] &&
-	    modified_s(sup, name) + OLDER_MAX_S < modified_s(sup, s->dbfilename))
+	    modified(sup, name).tv_sec + OLDER_MAX_S < modified(sup, s->dbfilename).tv_sec)
 		fatal(EX_CONFIG,
 		      "%s/%s is more than an hour older than %s. Set appendonly yes to load it, or "
 		      "move it away to load %s",
@@ -119,6 +120,62 @@ static void check_stale_wal(const struct supervisor *sup)
 	err = loader_wal_clear_stale(sup->dir_fd);
 	if (err != 0)
 		fatal(EX_IOERR, "cannot update %s/" LOG_DIR ": %s", sup->dir, strerror(-err));
+}
+
+/* Returns true if the RDB file has come here after the last write to the WAL. */
+static bool is_rdb_after_wal(const struct supervisor *sup)
+{
+	char name[LOG_NAME_BYTES];
+	struct stat rdb;
+
+	if (fstatat(sup->dir_fd, sup->settings.dbfilename, &rdb, 0) != 0)
+		return false;
+	for (unsigned i = log_count_shards(sup->dir_fd); i-- > 0;) {
+		log_shard_dir(name, i);
+		const struct timespec written = modified(sup, name);
+
+		if (!is_before(&written, &rdb.st_ctim))
+			return false;
+	}
+	return true;
+}
+
+/* Makes the RDB file at least as new as the WAL. A file that somebody has put here since the WAL's
+ * last write may be a backup to restore, or only a copy of an old save. */
+static void save_wal_as_rdb(struct supervisor *sup)
+{
+	const char *rdb = sup->settings.dbfilename;
+	const bool is_newer = is_rdb_after_wal(sup);
+
+	if ((is_newer && precedes_save(sup, rdb, SNAPSHOT_RDB_ID_NAME)) ||
+	    (exists(sup, rdb) && loader_wal_is_stale(sup->dir_fd)))
+		return;
+	if (is_newer && !precedes_save(sup, rdb, LOG_DIR "/" WAL_RDB_ID_NAME))
+		fatal(EX_CONFIG,
+		      "appendonly is no, and both %s/%s and %s/" LOG_DIR
+		      " have data. Move away the one that you do not want",
+		      sup->dir, rdb, sup->dir);
+	log_info("appendonly is no: writing the data of %s/" LOG_DIR " to %s", sup->dir, rdb);
+	if (!exports_convert_wal(sup))
+		fatal(EX_CONFIG,
+		      "cannot write the data of %s/" LOG_DIR " to %s: fix the error above, set "
+		      "appendonly = yes, or move " LOG_DIR " away to start without it",
+		      sup->dir, rdb);
+	(void)renameat(sup->dir_fd, LOG_DIR "/" WAL_RDB_ID_NAME, sup->dir_fd, SNAPSHOT_RDB_ID_NAME);
+}
+
+/* A server that starts with appendonly = no takes over the data of its WAL, unless its
+ * configuration asks for no persistence at all. Either way the WAL is then out of date. */
+static void leave_wal(struct supervisor *sup)
+{
+	if (sup->settings.appendonly || loader_wal_is_unused(sup->dir_fd))
+		return;
+	if (settings_has_save_points(&sup->settings) || sup->given_settings.appendonly)
+		save_wal_as_rdb(sup);
+	const int err = loader_wal_retire(sup->dir_fd, sup->dir);
+
+	if (err != 0)
+		log_warn("cannot rename the outdated %s/" LOG_DIR ": %s", sup->dir, strerror(-err));
 }
 
 /* Several servers may share the directory, each with its own appendfilename. */
@@ -179,6 +236,7 @@ void loader_find(struct supervisor *sup)
 {
 	roll_back(sup);
 	check_stale_wal(sup);
+	leave_wal(sup);
 	consider(sup, sup->settings.appenddirname, true);
 	consider(sup, sup->settings.appendfilename, true);
 	consider(sup, sup->settings.dbfilename, false);

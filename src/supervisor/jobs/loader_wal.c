@@ -2,9 +2,11 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
 #include <sys/file.h>
 #include <unistd.h>
 
+#include "bulkhead/base/clock.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/log/file.h"
 #include "bulkhead/log/names.h"
@@ -106,11 +108,33 @@ bool loader_wal_is_stale(int dir_fd)
 	return faccessat(dir_fd, STALE_PATH, F_OK, 0) == 0;
 }
 
-int loader_wal_mark_stale(int dir_fd)
+void loader_wal_retired_name(char name[LOG_NAME_BYTES])
 {
-	if (log_count_shards(dir_fd) == 0 || loader_wal_is_stale(dir_fd))
+	log_dated_name(name, LOG_DIR ".off", clock_real_ms());
+}
+
+void loader_wal_log_retired(const char *dir, const char *name)
+{
+	log_warn("the old WAL is kept in %s/%s and will not be loaded: remove it or, to restore "
+		 "that data, rename it to " LOG_DIR " while the server is stopped",
+		 dir, name);
+}
+
+int loader_wal_retire(int dir_fd, const char *dir)
+{
+	char name[LOG_NAME_BYTES];
+
+	if (log_count_shards(dir_fd) == 0)
 		return 0;
-	return set_mark(dir_fd, STALE_PATH);
+	const int err = set_mark(dir_fd, STALE_PATH);
+
+	if (err != 0)
+		return err;
+	loader_wal_retired_name(name);
+	if (renameat(dir_fd, LOG_DIR, dir_fd, name) != 0 || fsync(dir_fd) != 0)
+		return -errno;
+	loader_wal_log_retired(dir, name);
+	return 0;
 }
 
 int loader_wal_clear_stale(int dir_fd)

@@ -5,6 +5,8 @@
 
 #include <stdbool.h>
 
+#include "bulkhead/log/names.h"
+
 /* Returns true if there is no WAL, or nothing was ever written to it. A WAL that is unreadable or
  * corrupt counts as used. */
 bool loader_wal_is_unused(int dir_fd);
@@ -13,8 +15,14 @@ bool loader_wal_is_unused(int dir_fd);
 int loader_wal_begin(int dir_fd);
 int loader_wal_commit(int dir_fd);
 
-/* Marks the WAL, if there is one, as older than the RDB file; tests that mark; and removes it. */
-int loader_wal_mark_stale(int dir_fd);
+/* Marks the WAL, if there is one, as older than the RDB file, and renames it so that no start loads
+ * it. The mark protects the RDB file if that fails or is undone. `dir` is for the log. */
+int loader_wal_retire(int dir_fd, const char *dir);
+/* Gives the name that a WAL is retired to now, and logs that it has it. */
+void loader_wal_retired_name(char name[LOG_NAME_BYTES]);
+void loader_wal_log_retired(const char *dir, const char *name);
+
+/* Tests that mark, and removes it. */
 bool loader_wal_is_stale(int dir_fd);
 int loader_wal_clear_stale(int dir_fd);
 

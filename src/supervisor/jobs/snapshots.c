@@ -6,14 +6,14 @@
  * ends the files at one point in the cross-shard order. The exporter then converts them to an RDB
  * file. A worker restart before that goes back to WAITING, with a new number.
  *
- * The final save begins after the proxies have stopped, and needs no cut.
+ * A shutdown saves while it only holds writes, so that a failure can leave the node running. If the
+ * data has changed since, a final save follows when the proxies have stopped. That needs no cut.
  *
  * An export must work when the data directory does not. If its files cannot be created or written,
  * it starts again in the next place (enum snapshot_place).
  */
 #include "jobs/snapshots.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <poll.h>
 #include <string.h>
@@ -32,6 +32,7 @@
 #include "jobs/snapshot_files.h"
 #include "process/roles.h"
 #include "shm/segments.h"
+#include "wal/logswitch_state.h"
 
 enum {
 	ATTEMPTS_MAX = 3,
@@ -50,13 +51,14 @@ enum stage {
 
 struct snapshots {
 	struct disk_job closing;
-	bool is_saved, marks_wal; /* CLOSING: the outcome, and the job's task */
+	bool is_saved, retires_wal; /* CLOSING: the outcome, and the job's task */
 	struct snapshot_files files;
 	struct supervisor *sup;
 	enum stage stage;
 	int orders; /* the exporter's socket to a proxy; -1: this is a save to dbfilename */
 	bool is_final;
-	bool has_lost_shard; /* since this attempt began */
+	bool had_files;      /* an RDB file at the start, or a WAL at any time */
+	uint32_t wal_number; /* of the last WAL before this attempt */
 	unsigned attempts;
 	uint64_t begun_ms, attempt_ms, retry_ms; /* monotonic */
 	uint64_t covers;                         /* the last request before the cut */
@@ -68,6 +70,7 @@ struct snapshots {
 	} shard[BH_SHARDS_MAX];
 	bool is_client_shutdown, has_finished;
 	uint32_t shutdown_flags;
+	enum stop_save stop_save;
 };
 
 static struct node_snapshots *words(const struct snapshots *s)
@@ -147,16 +150,18 @@ static void record_save(struct snapshots *s, bool is_good)
 		if (s->is_final)
 			s->sup->exit_code = EX_IOERR;
 	}
+	if (s->stop_save == STOP_SAVE_RUNS)
+		s->stop_save = is_good ? STOP_SAVE_DONE : STOP_SAVE_FAILED;
 	n->begun_ms = 0;
 	n->answered = s->covers;
 }
 
-/* Keeps a later start from discarding data that only the new file has. */
-static int mark_wal(struct disk_job *job)
+/* A WAL that was turned off is the newest data on disk only until a save succeeds. */
+static int retire_wal(struct disk_job *job)
 {
 	const struct snapshots *s = (struct snapshots *)job;
 
-	return s->marks_wal ? loader_wal_mark_stale(s->sup->dir_fd) : 0;
+	return s->retires_wal ? loader_wal_retire(s->sup->dir_fd, s->sup->dir) : 0;
 }
 
 static void on_closed(struct disk_job *job, int err)
@@ -164,7 +169,8 @@ static void on_closed(struct disk_job *job, int err)
 	struct snapshots *s = (struct snapshots *)job;
 
 	if (err != 0)
-		log_warn("cannot mark %s/" LOG_DIR " as stale: %s", s->sup->dir, strerror(-err));
+		log_warn("cannot rename the outdated %s/" LOG_DIR ": %s", s->sup->dir,
+			 strerror(-err));
 	s->stage = STAGE_IDLE;
 	record_save(s, s->is_saved);
 	s->sup->node_hooks->helper_ended(s->sup);
@@ -173,13 +179,13 @@ static void on_closed(struct disk_job *job, int err)
 /* The save is reported once the disk has done this and all earlier jobs. */
 static void close_save(struct snapshots *s, bool is_good)
 {
-	if (is_good && s->has_lost_shard)
-		snapshots_shard_lost(s->sup);
+	const struct logswitch *log = &s->sup->log;
+
 	s->stage = STAGE_CLOSING;
 	s->is_saved = is_good;
-	s->marks_wal = is_good && !s->sup->settings.appendonly;
+	s->retires_wal = is_good && log->state == LOGSWITCH_OFF && log->number == s->wal_number;
 	s->closing = (struct disk_job){ .what = "completing a save",
-					.run = mark_wal,
+					.run = retire_wal,
 					.done = on_closed };
 	disk_submit(DISK_DATA, &s->closing);
 }
@@ -267,7 +273,7 @@ static void order_copies(struct snapshots *s)
 						.is_final = s->is_final };
 
 	s->stage = STAGE_COPYING;
-	s->has_lost_shard = false;
+	s->wal_number = s->sup->log.number;
 	s->attempt_ms = clock_mono_ms();
 	memset(s->shard, 0, sizeof(s->shard));
 	for (uint32_t i = 0; i < s->sup->shards; i++) {
@@ -288,10 +294,10 @@ static void create_files(struct snapshots *s)
 				      on_files_created);
 }
 
-/* An endless script must not keep the node from stopping. */
+/* A shutdown must get its answer even if a script never ends. */
 static bool is_overdue(const struct snapshots *s)
 {
-	return s->is_final &&
+	return is_shutting_down(s->sup) &&
 	       clock_mono_ms() - s->attempt_ms > (uint64_t)s->sup->settings.shutdown_deadline_ms;
 }
 
@@ -398,6 +404,8 @@ static void advance(struct snapshots *s, bool is_tick)
 		end(s, "appendonly was turned on");
 	else if (is_abandoned(s))
 		end(s, "its client is no longer waiting");
+	else if (s->orders >= 0 && s->stop_save == STOP_SAVE_DUE)
+		end(s, "the save for a shutdown goes first");
 	else if (s->stage == STAGE_WAITING)
 		await_workers(s);
 	else if (is_partial(s->sup))
@@ -415,21 +423,27 @@ static bool is_save_due(const struct snapshots *s)
 	const struct node_snapshots *n = words(s);
 	uint64_t age_ms = clockpage_age_ms(sup->segments.clock_map, n->saved_ms);
 
-	if (last_request(sup) > n->answered)
+	if (last_request(sup) > n->answered || s->stop_save == STOP_SAVE_DUE)
 		return true;
-	return sup->settings.save[0] && clock_mono_ms() >= s->retry_ms &&
-	       settings_save_is_due(sup->settings.save, count_changes(sup) - n->changes,
-				    age_ms / 1000);
+	if (clock_mono_ms() < s->retry_ms || !settings_has_save_points(&sup->settings))
+		return false;
+	return n->has_failed ||
+	       settings_save_is_due(&sup->settings, count_changes(sup) - n->changes, age_ms / 1000);
 }
 
 void snapshots_turn(struct supervisor *sup)
 {
 	struct snapshots *s = sup->snapshots;
 
-	if (s->stage == STAGE_IDLE && sup->settings.appendonly)
+	s->had_files |= logswitch_has_all(sup);
+	if (s->stage == STAGE_IDLE && sup->settings.appendonly) {
 		words(s)->answered = last_request(sup); /* checkpoints answer them */
-	else if (s->stage == STAGE_IDLE && !sup->loader && !sup->is_stopping && is_save_due(s))
+		words(s)->has_failed = false;
+	} else if (s->stage == STAGE_IDLE && !sup->loader && !sup->is_stopping && is_save_due(s)) {
 		begin(s, -1);
+		if (s->stop_save == STOP_SAVE_DUE)
+			s->stop_save = STOP_SAVE_RUNS;
+	}
 	if (s->stage == STAGE_IDLE)
 		return;
 	advance(s, true);
@@ -451,7 +465,7 @@ void snapshots_make_way(struct supervisor *sup)
 {
 	struct snapshots *s = sup->snapshots;
 
-	if (!s->files.creation || s->orders >= 0 || s->is_final)
+	if (!s->files.creation || s->orders >= 0 || is_shutting_down(sup))
 		return;
 	end_attempt(s);
 	s->stage = STAGE_IDLE;
@@ -494,55 +508,33 @@ void snapshots_exported(struct supervisor *sup, bool is_good)
 	end(sup->snapshots, is_good ? NULL : "the exporter has failed");
 }
 
-struct forgetting {
-	struct disk_job job;
-	struct supervisor *sup;
-};
-
-/* Returns 1 if there was a record. */
-static int remove_records(struct disk_job *job)
+bool snapshots_has_saved_data(const struct supervisor *sup)
 {
-	const int dir_fd = ((struct forgetting *)job)->sup->dir_fd;
-	bool was_recorded = unlinkat(dir_fd, SNAPSHOT_RDB_ID_NAME, 0) == 0;
+	const struct snapshots *s = sup->snapshots;
 
-	was_recorded |= unlinkat(dir_fd, LOG_DIR "/" WAL_RDB_ID_NAME, 0) == 0;
-	return was_recorded;
-}
-
-static void on_records_removed(struct disk_job *job, int result)
-{
-	const struct supervisor *sup = ((struct forgetting *)job)->sup;
-
-	if (result > 0)
-		log_warn("%s/%s has the lost shard's last saved data; the next save renames it "
-			 "instead of replacing it",
-			 sup->dir, sup->settings.dbfilename);
-	mem_free(job);
-}
-
-/* The exporter keeps a file that it has no record of. The next save waits for this job, because it
- * creates its files on the same queue. */
-void snapshots_shard_lost(struct supervisor *sup)
-{
-	struct snapshots *s = sup->snapshots;
-	struct forgetting *f = mem_alloc(sizeof(*f));
-
-	s->has_lost_shard = true;
-	if (s->stage == STAGE_WAITING)
-		snapshot_files_close(sup, &s->files);
-	*f = (struct forgetting){ .job = { .what = "removing the record of the RDB file",
-					   .run = remove_records,
-					   .done = on_records_removed },
-				  .sup = sup };
-	disk_submit(DISK_DATA, &f->job);
+	return s->had_files || words(s)->saves > 0 ||
+	       (s->stage >= STAGE_EXPORTING && !snapshots_has_client(sup));
 }
 
 /* ---- start and stop of the node ------------------------------------------------------------- */
 
-void snapshots_shutdown_asked(struct supervisor *sup, uint32_t flags)
+void snapshots_shutdown_asked(struct supervisor *sup, bool is_by_client, uint32_t flags)
 {
-	sup->snapshots->is_client_shutdown = true;
+	sup->snapshots->is_client_shutdown = is_by_client;
 	sup->snapshots->shutdown_flags = flags;
+	sup->snapshots->stop_save = STOP_SAVE_NONE;
+}
+
+enum stop_save snapshots_save_before_stop(struct supervisor *sup)
+{
+	struct snapshots *s = sup->snapshots;
+
+	if (s->stop_save == STOP_SAVE_NONE)
+		s->stop_save = STOP_SAVE_DUE;
+	/* A client may take as long as it likes to read its export. */
+	if (s->stage == STAGE_EXPORTING && snapshots_has_client(sup))
+		exports_cancel(sup);
+	return s->stop_save;
 }
 
 /* Redis' rule; `is_implied` has the effect of SHUTDOWN SAVE. */
@@ -552,8 +544,7 @@ static bool is_save_due_at_stop(const struct supervisor *sup, bool is_implied)
 
 	return (sup->was_ready || sup->is_adopted) && !(flags & SHUTDOWN_NOSAVE) &&
 	       !is_partial(sup) &&
-	       (is_implied || (flags & SHUTDOWN_SAVE) ||
-		settings_has_save_points(sup->settings.save));
+	       (is_implied || (flags & SHUTDOWN_SAVE) || settings_has_save_points(&sup->settings));
 }
 
 bool snapshots_save_at_stop(const struct supervisor *sup)
@@ -570,11 +561,9 @@ bool snapshots_export_at_stop(const struct supervisor *sup)
 				   when == RDB_ON_SAVE_YES && sup->snapshots->is_client_shutdown);
 }
 
-/* Without FORCE, a proxy saves before it passes SHUTDOWN on. */
 static bool is_already_saved(const struct snapshots *s)
 {
-	return s->is_client_shutdown && !(s->shutdown_flags & SHUTDOWN_FORCE) &&
-	       words(s)->saves > 0 && count_changes(s->sup) == words(s)->changes;
+	return s->stop_save == STOP_SAVE_DONE && count_changes(s->sup) == words(s)->changes;
 }
 
 bool snapshots_finish(struct supervisor *sup)
@@ -611,6 +600,9 @@ void snapshots_open(struct supervisor *sup)
 
 	s->sup = sup;
 	s->orders = -1;
+	s->had_files = faccessat(sup->dir_fd, sup->settings.dbfilename, F_OK, 0) == 0 ||
+		       logswitch_has_all(sup) ||
+		       (sup->is_adopted && log_count_shards(sup->dir_fd) > 0);
 	sup->snapshots = s;
 	words(s)->begun_ms = 0;
 	snapshot_files_remove_stale(sup);

@@ -27,11 +27,17 @@ void snapshots_begin_export(struct supervisor *sup, int orders);
 void snapshots_reported(struct slot *worker, const struct control_snapshot *report);
 /* The exporter that exports_convert_snapshot() started has exited. */
 void snapshots_exported(struct supervisor *sup, bool is_good);
-/* A worker without a WAL is starting cold. The next save keeps the RDB file that has its data. */
-void snapshots_shard_lost(struct supervisor *sup);
+/* Returns true if a start would find data on disk, or a save is about to put it there. */
+bool snapshots_has_saved_data(const struct supervisor *sup);
 
-/* Records the flags of a client's SHUTDOWN. */
-void snapshots_shutdown_asked(struct supervisor *sup, uint32_t flags);
+/* The save that a shutdown makes while the node can still go on. */
+enum stop_save { STOP_SAVE_NONE, STOP_SAVE_DUE, STOP_SAVE_RUNS, STOP_SAVE_DONE, STOP_SAVE_FAILED };
+
+/* Records a new request to stop, with the flags of a client's SHUTDOWN. False and 0 also stand for
+ * a shutdown that was aborted. */
+void snapshots_shutdown_asked(struct supervisor *sup, bool is_by_client, uint32_t flags);
+/* Asks for that save, once for each request, and returns its state. Writes must be held. */
+enum stop_save snapshots_save_before_stop(struct supervisor *sup);
 /* Will the node save when it stops? */
 bool snapshots_save_at_stop(const struct supervisor *sup);
 /* Does rdb-on-save want an RDB file from the WAL once the workers have stopped? */

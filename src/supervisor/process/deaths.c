@@ -224,7 +224,7 @@ static void log_death(const struct slot *slot, const struct crash *c)
 				    : "";
 
 	crash_request_text(&c->request, request, sizeof(request));
-	if (slot->role == ROLE_WORKER && !slot->sup->is_stopping)
+	if (slot->role == ROLE_WORKER && !slot->sup->is_stopping && !slot->has_lost_memory)
 		next = slot->start.mode == START_VERIFY
 			       ? "; its data in shared memory will be verified"
 		       : slot->start.mode != START_COLD
@@ -320,8 +320,10 @@ static void buried(struct slot *slot, const struct death *d)
 	bool was_granted = slot->is_granted;
 	enum slot_event event = classify(d);
 
-	if (slot->role == ROLE_WORKER)
+	if (slot->role == ROLE_WORKER) {
 		slot->start = policy_next_start(slot->start, fate);
+		slot->has_lost_memory = !is_signalled(d) && d->info.si_status == EX_DATAERR;
+	}
 	record(slot, d);
 	if (slot->role == ROLE_WORKER) {
 		fencedeath_settle(slot);
@@ -339,7 +341,7 @@ static void buried(struct slot *slot, const struct death *d)
 		if (!handover_keeps_link(slot) && !FAULT_BREAKS("proxydeath.begin"))
 			proxydeath_begin(slot);
 	}
-	slot_event(slot, event);
+	slot_event(slot, slot->has_lost_memory ? SLOT_EXIT_CONFIG : event);
 }
 
 static void on_ended(struct slot *slot, const siginfo_t *info)

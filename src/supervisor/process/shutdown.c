@@ -8,6 +8,9 @@
  *
  * In the same state, the stop waits for a change of appendonly to take effect. That wait has no
  * timeout, because the data is in memory only. If the change fails, the exit status says so.
+ *
+ * A node without a WAL also saves in that state. If the save fails, or a WAL cannot be written, the
+ * stop would drop acknowledged writes. It is then refused, as in Redis, and the node goes on.
  */
 #include "process/shutdown.h"
 
@@ -28,12 +31,19 @@
 #include "upgrade/upgrade.h"
 #include "wal/logswitch_state.h"
 
+#define STOP_ADVICE \
+	"Fix the cause in the server log and stop again, or send SHUTDOWN NOSAVE to stop without " \
+	"the unsaved writes"
+
 enum { SYSTEMD_MARGIN_MS = 30000, EXTENSIONS_MAX = 30, RECONNECT_MS = 2000 };
+/* A disk may have recovered since the workers last tried it. */
+enum { WAL_RETRY_MS = 5000 };
 
 static struct {
-	bool is_by_client, is_restart;
+	bool is_restart;
 	uint32_t flags;
 	unsigned extensions;   /* by another shutdown-timeout */
+	uint64_t begun_ms;     /* monotonic */
 	uint64_t lagged_ms;    /* when a connected peer last lacked writes */
 	bool has_awaited_wal;  /* appendonly was being turned on */
 	uint64_t wal_progress; /* when systemd was last asked to wait for that */
@@ -199,10 +209,61 @@ static void report_wal_progress(const struct supervisor *sup)
 	request.wal_progress = progress;
 }
 
+static void cancel(struct supervisor *sup, const char *why)
+{
+	struct node_shutdown *w = words(sup);
+
+	w->is_waiting = w->until_ms = 0;
+	w->aborts++;
+	snapshots_shutdown_asked(sup, false, 0);
+	log_warn("the shutdown was aborted %s", why);
+	notify_send("STATUS=Running");
+	admin_stop_aborted(sup, why);
+}
+
+/* Returns true if a failing WAL has writes in its buffer that no peer has. */
+static bool has_unwritable_wal(const struct supervisor *sup)
+{
+	bool is_failing = sup->segments.clock_map->escrow.is_missing;
+
+	for (uint32_t i = 0; i < sup->shards; i++) {
+		const struct log_words *log = &shard_figures_page(sup, i)->log;
+
+		is_failing |= log->error != 0 && log->committed > log->synced;
+	}
+	return is_failing && sup->settings.appendonly && logswitch_has_all(sup) &&
+	       (sup->was_ready || sup->is_adopted) &&
+	       !(sup->has_gossip && has_current_peer(sup, false));
+}
+
+/* Returns true if the stop loses no data. Otherwise the shutdown waits, or has been cancelled. */
+static bool secure_data(struct supervisor *sup)
+{
+	if (may_discard_data() || request.is_restart)
+		return true;
+	if (has_unwritable_wal(sup)) {
+		words(sup)->is_waiting = true;
+		if (clock_mono_ms() - request.begun_ms > WAL_RETRY_MS)
+			cancel(sup, "because the WAL cannot be written. " STOP_ADVICE);
+		return false;
+	}
+	if (!snapshots_save_at_stop(sup))
+		return true;
+	const enum stop_save save = snapshots_save_before_stop(sup);
+
+	if (save == STOP_SAVE_FAILED) {
+		cancel(sup, "because the data cannot be saved. " STOP_ADVICE);
+	} else if (save != STOP_SAVE_DONE && !words(sup)->is_waiting) {
+		words(sup)->is_waiting = true;
+		log_info("holding writes, and saving before the stop");
+	}
+	return save == STOP_SAVE_DONE;
+}
+
 static void stop(struct supervisor *sup)
 {
-	if (request.is_by_client)
-		snapshots_shutdown_asked(sup, request.flags);
+	if (!secure_data(sup))
+		return;
 	if (request.is_restart) {
 		upgrade_after_stop(sup);
 	} else if (request.has_awaited_wal && !may_discard_data() && !logswitch_has_all(sup) &&
@@ -223,10 +284,11 @@ static void begin(struct supervisor *sup, bool is_by_client, uint32_t flags)
 		return;
 	}
 	if (is_by_client || !w->is_waiting) {
-		request.is_by_client = is_by_client;
 		request.flags = flags;
+		snapshots_shutdown_asked(sup, is_by_client, flags);
 	}
 	if (!w->is_waiting) {
+		request.begun_ms = clock_mono_ms();
 		request.extensions = 0;
 		request.lagged_ms = 0;
 		request.has_awaited_wal = false;
@@ -265,15 +327,8 @@ void shutdown_restart(struct supervisor *sup)
 
 void shutdown_abort(struct supervisor *sup)
 {
-	struct node_shutdown *w = words(sup);
-
-	if (sup->is_stopping || !w->is_waiting)
-		return;
-	w->is_waiting = w->until_ms = 0;
-	w->aborts++;
-	log_warn("the shutdown was aborted by SHUTDOWN ABORT");
-	notify_send("STATUS=Running");
-	admin_stop_aborted(sup);
+	if (!sup->is_stopping && words(sup)->is_waiting)
+		cancel(sup, "by SHUTDOWN ABORT");
 }
 
 void shutdown_tick(struct supervisor *sup)

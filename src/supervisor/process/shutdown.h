@@ -1,5 +1,5 @@
-/* A shutdown that an operator or a client asks for. It first waits for lagging peers, and for a
- * change of appendonly. */
+/* A shutdown that an operator or a client asks for. It first waits for lagging peers, for a change
+ * of appendonly and for a save. It is cancelled if the data cannot be written. */
 #ifndef BULKHEAD_SUPERVISOR_PROCESS_SHUTDOWN_H
 #define BULKHEAD_SUPERVISOR_PROCESS_SHUTDOWN_H
 

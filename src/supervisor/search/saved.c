@@ -30,7 +30,7 @@ static struct {
 
 static bool belongs_on_disk(const struct settings *s)
 {
-	return s->appendonly || settings_has_save_points(s->save);
+	return s->appendonly || settings_has_save_points(s);
 }
 
 void saved_indexes_adopt(void)

@@ -413,6 +413,11 @@ void nodepage_note_saved(struct supervisor *sup)
 				      memory_order_release);
 }
 
+void nodepage_abandon(struct supervisor *sup)
+{
+	atomic_store_explicit(&sup->segments.node_map->state, NODEPAGE_NEW, memory_order_release);
+}
+
 bool nodepage_is_torn(const struct supervisor *sup)
 {
 	return atomic_load_explicit(&sup->segments.node_map->state, memory_order_relaxed) ==

@@ -29,7 +29,7 @@
 
 /* What the descriptors in the store are worth. */
 enum nodepage_state {
-	NODEPAGE_NEW,   /* some are not made yet: nobody has written anything into any */
+	NODEPAGE_NEW,   /* some are not made yet, or they hold no complete dataset */
 	NODEPAGE_WHOLE, /* all of them are in the store */
 	NODEPAGE_TORN,  /* the store has refused some that are in use */
 	NODEPAGE_SAVED, /* whole, and the server has stopped with all data durable in its files */
@@ -112,6 +112,9 @@ void nodepage_complete(struct supervisor *sup);
 /* All processes have exited and all data is durable: a next supervisor that cannot use the
  * segments may recover from the files instead. */
 void nodepage_note_saved(struct supervisor *sup);
+
+/* The memory lacks a shard, so the next supervisor must start from the files. */
+void nodepage_abandon(struct supervisor *sup);
 
 /* A reshard's set of shards is complete, and no worker runs. From now on the next supervisor takes
  * over that set, unless there is a WAL that has another count or rule. */

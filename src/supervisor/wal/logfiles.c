@@ -21,7 +21,6 @@
 #include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 #include <sysexits.h>
 #include <unistd.h>
 
@@ -46,15 +45,11 @@
 #include "jobs/loader.h"
 #include "process/roles.h"
 #include "process/spawn.h"
-#include "systemd/notify.h"
 #include "wal/kept_spills.h"
 #include "wal/logswitch.h"
 
 #define NEW_CHECKPOINT "checkpoint.new"
-enum {
-	PATIENCE_MS = 30000, /* that systemd is asked for at a time */
-	ERRNO_MAX = 4096,
-};
+enum { ERRNO_MAX = 4096 };
 
 /* ---- directories ---------------------------------------------------------------------------- */
 
@@ -95,29 +90,12 @@ static bool rewrite(struct supervisor *sup, uint32_t new_shards, const char *con
 			 (char *)sup->dir,          (char *)options[0],
 			 (char *)options[1],        (char *)options[2],
 			 (char *)options[3],        NULL };
-	const struct helper divider = { .argv = argv,
-					.in = STDIN_FILENO,
-					.out = STDOUT_FILENO,
-					.hold = STDERR_FILENO,
-					.nice = EXPORTER_NICE };
-	struct child child = { 0 };
-	siginfo_t info;
-	int err;
 
 	snprintf(shards, sizeof(shards), "%u", new_shards);
 	snprintf(memory, sizeof(memory), "%" PRIu64,
 		 pool_limit(POOL_EXPORT, sup->settings.node_memory));
 	archiver_begin_rewrite(sup);
-	err = child_start(sup, &child, &divider);
-	if (err != 0)
-		fatal(EX_OSERR, "cannot start bulkhead-export: %s", strerror(-err));
-	while (!child_wait(&child, PATIENCE_MS / 2, &info))
-		notify_send("EXTEND_TIMEOUT_USEC=%d", PATIENCE_MS * 1000);
-	if (info.si_code != CLD_EXITED)
-		log_error("bulkhead-export was killed by signal %d; if memory ran out, stop and "
-			  "start the service: a restart keeps the old data in memory meanwhile",
-			  info.si_status);
-	if (info.si_code != CLD_EXITED || info.si_status != 0)
+	if (!exports_run_at_start(sup, argv))
 		return false;
 	archiver_end_rewrite();
 	return true;
@@ -172,7 +150,8 @@ static void change_rule(struct supervisor *sup, const char *stored)
 		fatal(EX_CONFIG, "cannot change colocate: fix the error above, or start %s", undo);
 }
 
-/* Somebody may have turned the log off and forgotten that the configuration turns it on. */
+/* Somebody may have turned the log off and forgotten that the configuration turns it on. Unless
+ * there is an RDB file to load, the server would come up empty. */
 static void tell_of_old_logs(const struct supervisor *sup)
 {
 	int fd = openat(sup->dir_fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -191,6 +170,12 @@ static void tell_of_old_logs(const struct supervisor *sup)
 			snprintf(newest, sizeof(newest), "%s", entry->d_name);
 	}
 	closedir(d);
+	if (newest[0] && !sup->loader)
+		fatal(EX_CONFIG,
+		      "the server has run with appendonly = no and has saved nothing. Rename %s/%s "
+		      "to " LOG_DIR " to load the data from before that, or move it away to start "
+		      "empty",
+		      sup->dir, newest);
 	if (newest[0])
 		log_warn("starting a new WAL: the WAL was disabled earlier, and its old files are "
 			 "in %s/%s; they are not loaded",

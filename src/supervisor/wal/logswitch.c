@@ -5,7 +5,6 @@
 #include <stdio.h>
 #include <string.h>
 #include <sysexits.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "bulkhead/base/clock.h"
@@ -14,6 +13,7 @@
 #include "bulkhead/log/names.h"
 
 #include "disk/disk.h"
+#include "jobs/loader_wal.h"
 #include "operations/operations.h"
 #include "process/roles.h"
 #include "wal/logfiles.h"
@@ -58,55 +58,6 @@ static void submit(struct supervisor *sup, const char *what, int (*run)(struct d
 }
 
 /* ---- directories ---------------------------------------------------------------------------- */
-
-static void make_aside_name(char name[LOG_NAME_BYTES])
-{
-	uint64_t now_ms = clock_real_ms();
-	time_t now = (time_t)(now_ms / 1000);
-	struct tm tm;
-	char date[32];
-
-	gmtime_r(&now, &tm);
-	strftime(date, sizeof(date), "%Y%m%dT%H%M%S", &tm);
-	snprintf(name, LOG_NAME_BYTES, LOG_OLD_PREFIX "%s.%03uZ", date, (unsigned)(now_ms % 1000));
-}
-
-static void report_aside(const struct supervisor *sup, const char *name)
-{
-	log_warn("the old WAL is kept in %s/%s and will not be loaded: remove it or, to restore "
-		 "that data, rename it to " LOG_DIR " while the server is stopped",
-		 sup->dir, name);
-}
-
-/* It holds somebody's data, so it is not removed, and no start reads it by mistake. 0 or a negative
- * errno. */
-static int put_aside(const struct supervisor *sup)
-{
-	char name[LOG_NAME_BYTES];
-
-	make_aside_name(name);
-	if (renameat(sup->dir_fd, LOG_DIR, sup->dir_fd, name) != 0)
-		return errno == ENOENT ? 0 : -errno;
-	report_aside(sup, name);
-	return 0;
-}
-
-static int retire_wal(struct disk_job *job)
-{
-	(void)job;
-	return put_aside(step.sup);
-}
-
-static void on_retired(struct disk_job *job, int err)
-{
-	(void)job;
-	BH_ASSERT(step.sup->log.state == LOGSWITCH_ENDS);
-	if (err != 0)
-		log_error("cannot rename the disabled WAL %s/%s, so the next start with "
-			  "appendonly = yes will load its stale data: %s",
-			  step.sup->dir, LOG_DIR, strerror(-err));
-	set_state(step.sup, LOGSWITCH_OFF);
-}
 
 static int remove_new(struct disk_job *job)
 {
@@ -195,7 +146,7 @@ static int make_it_count(const struct supervisor *sup)
 	if (renameat(sup->dir_fd, LOG_NEW_DIR, sup->dir_fd, LOG_DIR) == 0)
 		return 0;
 	/* The old WAL must never be named LOG_NEW_DIR, which a start after a crash removes. */
-	make_aside_name(name);
+	loader_wal_retired_name(name);
 	if (renameat(sup->dir_fd, LOG_NEW_DIR, sup->dir_fd, name) != 0)
 		return -errno;
 	if (renameat2(sup->dir_fd, name, sup->dir_fd, LOG_DIR, RENAME_EXCHANGE) != 0) {
@@ -203,7 +154,7 @@ static int make_it_count(const struct supervisor *sup)
 		(void)renameat(sup->dir_fd, name, sup->dir_fd, LOG_NEW_DIR);
 		return err;
 	}
-	report_aside(sup, name);
+	loader_wal_log_retired(sup->dir, name);
 	return 0;
 }
 
@@ -244,7 +195,7 @@ bool logswitch_saved(struct slot *worker)
 	sup->log.saved |= 1ull << worker->index;
 	if (sup->log.saved != all)
 		return false;
-	/* For a supervisor that finds it so: whatever has the name now is not to be read. */
+	/* For a supervisor that finds it so: whatever has the name now is not to be continued. */
 	publish_state(sup, LOGSWITCH_ENDS);
 	submit(sup, "renaming the new WAL", activate_wal, on_activated);
 	return false;
@@ -359,10 +310,13 @@ void logswitch_turn(struct supervisor *sup)
 	follow_setting(sup);
 	if (sup->log.is_busy || !have_all_followed(sup))
 		return;
-	if (sup->log.state == LOGSWITCH_ENDS)
-		submit(sup, "renaming the disabled WAL", retire_wal, on_retired);
-	else if (sup->log.state == LOGSWITCH_ABANDONED)
+	if (sup->log.state == LOGSWITCH_ENDS) {
+		log_info("the WAL is off; %s/%s stays in place until a save replaces it", sup->dir,
+			 LOG_DIR);
+		set_state(sup, LOGSWITCH_OFF);
+	} else if (sup->log.state == LOGSWITCH_ABANDONED) {
 		submit(sup, "removing the incomplete WAL", remove_new, on_removed);
+	}
 }
 
 /* ---- the start of the server ---------------------------------------------------------------- */
@@ -379,14 +333,12 @@ static void go_on(struct supervisor *sup)
 	if (is_wanted && sup->log.state == LOGSWITCH_WHOLE &&
 	    log_count_shards(sup->dir_fd) == sup->shards)
 		return;
-	if (sup->log.state == LOGSWITCH_WHOLE || sup->log.state == LOGSWITCH_ENDS)
-		err = put_aside(sup);
 	set_state(sup, LOGSWITCH_OFF);
 	if (is_wanted && sup->settings.archive[0])
 		fatal(EX_CONFIG,
 		      "cannot archive before the first checkpoint is complete: start once "
 		      "without archive");
-	if (err == 0 && is_wanted)
+	if (is_wanted)
 		err = make_new(sup);
 	if (err != 0)
 		fatal(EX_CANTCREAT, "cannot prepare the WAL directories in %s: %s", sup->dir,
@@ -404,8 +356,4 @@ void logswitch_open(struct supervisor *sup)
 	}
 	sup->log.number = 1;
 	set_state(sup, sup->settings.appendonly ? LOGSWITCH_WHOLE : LOGSWITCH_OFF);
-	if (!sup->settings.appendonly && log_count_shards(sup->dir_fd) > 0)
-		log_warn("the data in %s/%s is not loaded because appendonly is no; start with "
-			 "appendonly = yes to load it",
-			 sup->dir, LOG_DIR);
 }

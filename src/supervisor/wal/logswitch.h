@@ -8,7 +8,7 @@
  *    ├────────── ABANDONED <────────┘                              │
  *    │     wal.new is removed                                      │
  *    └────────────────────────── ENDS <────────────────────────────┘
- *                      wal is put aside
+ *                wal stays until the next save
  *
  * A worker gets its log with GO. So in each state those are replaced, warm and one after the other,
  * that have another one than they should; what the arrow says is done when no worker is left that

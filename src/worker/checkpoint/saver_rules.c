@@ -81,8 +81,8 @@ static bool count_changes(const struct worker *w, uint64_t *ret_changes, uint64_
 static bool is_point_reached(const struct worker *w)
 {
 	uint64_t changes, ms;
-	return w->settings.save[0] && count_changes(w, &changes, &ms) &&
-	       settings_save_is_due(w->settings.save, changes, ms / 1000);
+	return settings_save_schedule(&w->settings)[0] && count_changes(w, &changes, &ms) &&
+	       settings_save_is_due(&w->settings, changes, ms / 1000);
 }
 
 void saver_call(struct worker *w)

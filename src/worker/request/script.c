@@ -65,6 +65,8 @@ static const char *write_refusal(void *arg, const struct exec *x)
 {
 	const struct worker *w = arg;
 	const struct settings *s = placed_settings(w);
+	if (clockpage_save_refuses_writes(w->clock, s))
+		return ERR_SAVE_FAILED;
 	if (settings_min_replicas(s) == 0)
 		return NULL;
 	const unsigned replicas = feed_good_replicas(w->proxypages, w->proxy_count, s);
