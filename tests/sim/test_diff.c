@@ -411,6 +411,23 @@ START_TEST(test_diff_removes_the_entries_of_a_deleted_stream_that_the_receiver_w
 }
 END_TEST
 
+/* The source's entry arrives below the position of the receiver's group, and before its head. */
+START_TEST(test_diff_lets_a_group_deliver_an_entry_that_is_added_meanwhile)
+{
+	start(1, 2, EVENTUAL);
+	overflow_backlog();
+	ck_assert(await_answers(40));
+	run(a, "XADD @stream #-1 f late", ELEMENTS + 1);
+	run(b, "XADD @stream #-1 f v", ELEMENTS + 2);
+	run(b, "XREADGROUP GROUP g c COUNT # STREAMS @stream >", ELEMENTS);
+	check_convergence();
+	ck_assert_ptr_nonnull(
+		strstr(workload_command(b, TAG, "XREADGROUP GROUP g c STREAMS @stream >", 0),
+		       "late"));
+	finish();
+}
+END_TEST
+
 /* ---- scripted cases ---- */
 
 START_TEST(test_diff_of_one_unsent_job_does_not_resend_the_queue)
@@ -914,6 +931,7 @@ int main(void)
 		TEST_SLOW(test_diff_takes_a_huge_value_that_is_replaced_by_a_smaller_one),
 		TEST_SLOW(
 			test_diff_removes_the_entries_of_a_deleted_stream_that_the_receiver_writes),
+		TEST_SLOW(test_diff_lets_a_group_deliver_an_entry_that_is_added_meanwhile),
 		TEST_SLOW(test_diff_of_one_unsent_job_does_not_resend_the_queue),
 		TEST_SLOW(test_diff_of_a_huge_string_has_only_its_changes),
 		TEST_SLOW(test_diff_merges_huge_values_that_both_sides_have_changed),

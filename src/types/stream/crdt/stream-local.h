@@ -41,6 +41,7 @@ struct replicated_stream {
 	struct buf *heads; /* struct stream_head, by ascending dot */
 	unsigned derived_db;
 	struct key versions_key, marks_key;
+	bool may_lack_heads; /* of entries that a state sync has brought ahead of them */
 	/* What the call has done to entries, for the groups to follow. */
 	bool has_added, has_removed;
 	struct stream_id last_before, lowest_added, lowest_removed, highest_removed;

@@ -624,13 +624,14 @@ static bool dump_part(struct object *o, struct slice part, const struct part_dum
 	return true;
 }
 
-/* New entries may come before the first head, which the rest of the stream then brings. */
+/* New entries may come before their heads, which the rest of the stream then brings. */
 static bool merge_range(struct object *o, struct stream_id low, struct stream_id high,
 			struct slice state, const struct sides *sides)
 {
 	struct replicated_stream s;
 	open_stream(&s, o);
 	s.seen = sides->ours;
+	s.may_lack_heads = true;
 	if (!stream_entries_merge_range(&s, low, high, state, sides))
 		return false;
 	if (s.heads->len > 0) {

@@ -252,10 +252,13 @@ bool stream_groups_was_delivered(struct replicated_stream *s, struct slice name,
 }
 
 /* Moves the position to the bound of a mark that has seen every entry above it, if there is one.
- * Without this, replaying a peer's backlog would walk the same entries once per acknowledgement. */
+ * Without this, replaying a peer's backlog would walk the same entries once per acknowledgement.
+ * The heads tell which entries a mark has seen, so it needs all of them. */
 static bool jump(const struct replicated_stream *s, struct slice marks, struct stream_id *position)
 {
 	struct mark m;
+	if (s->may_lack_heads)
+		return false;
 	FOR_EACH_MARK (m, marks) {
 		if (stream_id_is_below(*position, m.bound) &&
 		    !stream_id_is_below(*position, stream_heads_last_unseen(s, &m.seen))) {
