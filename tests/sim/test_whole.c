@@ -555,6 +555,24 @@ static bool is_torn(void)
 	return has_half(replica, 0);
 }
 
+/* A replica writes too, as when it removes an expired key. After the loss of its disk, no merge of
+ * its epochs follows the rollback, which peers would acknowledge instead. */
+START_TEST(test_whole_a_rollback_leaves_no_write_that_a_peer_seems_to_lack)
+{
+	start(2, 0);
+	disk_checkpoint(primary);
+	transact();
+	disk_power_off(replica, LOSE_DISK, 10 * MS);
+	sim_run(11 * MS);
+	tear_for(SECOND, LOSE_WAL);
+	(void)workload_command(replica, 0, "SET @own #", 1);
+	sim_run(30 * SECOND);
+	ck_assert(is_rolling_back());
+	ck_assert_uint_eq(node_status(replica)->peer[0].lag_bytes, 0);
+	sim_heal_and_finish();
+}
+END_TEST
+
 /* A state sync has torn the replica, which fails during its rollback. */
 START_TEST(test_whole_a_rollback_outlasts_failures)
 {
@@ -709,6 +727,7 @@ int main(void)
 		TEST_SLOW(test_whole_a_torn_replica_leads_only_by_force_or_with_the_rest),
 		TEST_SLOW(test_whole_a_power_failure_leaves_a_replica_no_part),
 		TEST_SLOW(test_whole_a_part_whose_rest_is_lost_is_undone),
+		TEST_SLOW(test_whole_a_rollback_leaves_no_write_that_a_peer_seems_to_lack),
 		TEST_SLOW(test_whole_a_rollback_outlasts_failures),
 		TEST_SLOW(test_whole_a_stuck_replica_leads_only_by_force),
 		TEST_SLOW(test_whole_a_stuck_replica_hands_over_after_a_restart),

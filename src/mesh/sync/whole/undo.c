@@ -55,11 +55,19 @@ void undo_free(struct undo *u)
 	buf_free(&u->file.job.bytes);
 }
 
-/* The vectors have shrunk. */
+/* The vectors have shrunk. Peers can never acknowledge an own write that is undone. */
 static void note_rollback(struct mesh *m)
 {
 	PARTSET_EACH (p, &m->undo.saved) {
-		stored_set(&m->partition[p].fed, stored_get(&m->partition[p].applied));
+		const struct vector *v = stored_get(&m->partition[p].applied);
+		stored_set(&m->partition[p].fed, v);
+		m->partition[p].own_last = 0;
+		for (const struct span *s = v->span; s < v->span + v->count; s++) {
+			if (stamp_node(s->last) == m->self.node_id)
+				m->partition[p].own_last = s->last;
+		}
+		if (m->partition[p].own_last == 0)
+			partset_remove(&m->written, p);
 		m->undo.shard = m->partition[p].channel->shard;
 	}
 	m->undo.must_reconnect = true;
