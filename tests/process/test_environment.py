@@ -148,3 +148,9 @@ def test_export_stays_within_its_memory_when_the_files_are_small(make_cluster):
     loaded = make_cluster(shards=1)
     loaded.ctl("import", str(node.directory / "x.rdb"))
     assert loaded.client().dbsize() == 512
+
+
+def test_libev_takes_no_backend_from_the_environment(make_cluster):
+    node = make_cluster(shards=1, environment={"LIBEV_FLAGS": "1"})  # select
+    for pid in node.pid("proxy"), node.pid("worker"):
+        assert "anon_inode:[eventpoll]" in harness.descriptors(pid).values()

@@ -383,6 +383,7 @@ def test_users_in_an_included_file(make_cluster, tmp_path):
 
 
 def test_a_password_that_another_source_overrides(make_cluster, tmp_path):
+    (tmp_path / "password").touch(0o600)
     (tmp_path / "password").write_text("first")
     node = make_cluster(shards=1, config="hz = 10\n", environment={"BULKHEAD_REQUIREPASS_FILE": str(tmp_path / "password")})
     client = node.client(password="first")

@@ -42,7 +42,7 @@ def test_a_sentinel_conf_is_used_as_it_is(make_mesh, tmp_path):
     path, port = tmp_path / "sentinel.conf", free_port()
     text = REWRITTEN.format(port=port)
     path.write_bytes(b"\xef\xbb\xbf" + text.replace("\n", " \r\n").encode())
-    (node,) = make_mesh([1], sentinel_config=path, requirepass="data", sentinel_maxclients=77)
+    (node,) = make_mesh([1], has_member_defaults=True, sentinel_config=path, requirepass="data", sentinel_maxclients=77)
     node.settings["sentinel_port"] = port
     where, address = ("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster"), ["127.0.0.1", str(node.port)]
     await_event("it names itself", lambda: ask(node, *where) == address, every=0.02)

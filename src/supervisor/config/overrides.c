@@ -117,7 +117,8 @@ static void encode_side(const struct supervisor *sup, const char *label, const s
 	for (enum settings_id id = 0; id < SETTINGS_COUNT; id++) {
 		if (!config_is_overridden(&sup->given_settings, &sup->settings, id))
 			continue;
-		if (s == &sup->given_settings && (settings_flags(id) & SETTING_SENSITIVE))
+		if (s == &sup->given_settings && (settings_flags(id) & SETTING_SENSITIVE) &&
+		    settings_get(s, id, scratch) > 0)
 			buf_printf(out, "running %s %s\n", settings_name(id),
 				   replaced_of(s, id).text);
 		else
