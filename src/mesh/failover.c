@@ -102,8 +102,9 @@ static void force(struct mesh *m, struct partset *goal)
 			continue;
 		leaders_appoint(m, p, m->self.node_id, REASON_FORCED);
 		partset_add(goal, p);
-		pr->is_forced = true;
 	}
+	/* Also for a primary that has just lost its quorum, and has not resigned yet. */
+	pr->is_forced = true;
 }
 
 static enum mesh_result start(struct mesh *m, const struct mesh_command *c, unsigned to,

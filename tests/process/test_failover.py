@@ -348,8 +348,9 @@ def test_a_cluster_of_two_through_its_life(make_mesh):
     await_increment(second, 3)
 
     assert second.stop() == 0  # the handover leaves the other node with all writes
-    await_refusal(first)
-    first.ctl("cluster", "failover", "--force")
+    await_event("it is alone", lambda: first.client().info("replication")["members_heard"] == 1, every=0.01)
+    first.ctl("cluster", "failover", "--force")  # while it still is the primary
+    time.sleep(1.5)  # it would have given that up by now
     await_increment(first, 4)
     second.start()
     assert primary_of(mesh) is first
