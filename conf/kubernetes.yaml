@@ -27,6 +27,26 @@ spec:
     - {name: peer, port: 16379, targetPort: peer}
     - {name: admin, port: 9121, targetPort: admin}
 ---
+# The admin port has no authentication, so only the namespace of Prometheus reaches it. The kubelet's probes always do.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: bulkhead
+spec:
+  podSelector:
+    matchLabels: {app.kubernetes.io/name: bulkhead}
+  policyTypes: [Ingress]
+  ingress:
+    - ports: [{port: 6379}, {port: 6380}]
+    - ports: [{port: 16379}]
+      from:
+        - podSelector:
+            matchLabels: {app.kubernetes.io/name: bulkhead}
+    - ports: [{port: 9121}]
+      from:
+        - namespaceSelector:
+            matchLabels: {kubernetes.io/metadata.name: monitoring}
+---
 # A primary needs two of the three nodes.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -70,6 +90,31 @@ spec:
                 topologyKey: kubernetes.io/hostname
                 labelSelector:
                   matchLabels: {app.kubernetes.io/name: bulkhead}
+      initContainers:
+        # A volume outlives its pod, but a node that has left may rejoin only empty, so its files are moved aside.
+        # The member file goes last, so that an interrupted run is repeated.
+        - name: rejoin
+          image: bulkhead:0.4.0
+          workingDir: /data
+          command:
+            - sh
+            - -ec
+            - |
+              test -f bulkhead.members || exit 0
+              id=$(awk '$1 == "node" { print $2 }' bulkhead.members)
+              grep -q "^member $id left " bulkhead.members || exit 0
+              old=$(mktemp -d left.XXXXXX)
+              find . -mindepth 1 -maxdepth 1 ! -name 'left.*' ! -name lost+found ! -name bulkhead.members -exec mv -t "$old" {} +
+              mv bulkhead.members "$old"
+          resources:
+            requests: {cpu: 100m, memory: 32Mi}
+            limits: {memory: 32Mi}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: data, mountPath: /data}
       containers:
         - name: bulkhead
           image: bulkhead:0.4.0

@@ -842,6 +842,7 @@ EXTRA_DIST += \
 	tests/process/test_large_removals.py \
 	tests/process/test_large_writes.py \
 	tests/process/test_last_release.py \
+	tests/process/test_member_defaults.py \
 	tests/process/test_compact_limits.py \
 	tests/process/test_limits.py \
 	tests/process/search_model.py \

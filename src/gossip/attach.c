@@ -164,6 +164,7 @@ static void create_mesh(struct gossip *g)
 		.is_strong = mode.has_consensus,
 		.may_adopt_rule = g->may_adopt_rule,
 		.prefers_primary = mode.prefers_primary,
+		.has_auto_writers = mode.has_auto_writers,
 		.writable = host_writable(g),
 		.log = log_line,
 	};

@@ -12,6 +12,9 @@
  *
  * Nor does it apply while a peer with writes of this node shows that its clock is behind.
  *
+ * Nor does it apply to an empty node whose seeds are silent. That node cannot tell a new cluster
+ * from one whose members are down, and would report their keys as missing and grant their locks.
+ *
  * In strong mode the one goal is a cut of the present primary.
  *
  * Invariant: a node that knows another member becomes CAUGHT_UP only if it has reached a goal in
@@ -164,6 +167,30 @@ static bool has_silent_address(const struct mesh *m)
 	return false;
 }
 
+static bool has_writes(const struct origins *origins)
+{
+	return memcmp(&origins->seen, &(struct nodeset){ 0 }, sizeof(origins->seen)) != 0;
+}
+
+/* The wait ends when a peer has data or a cluster id, or when all seeds have answered without
+ * either, so that the cluster is new. */
+static bool is_unjoined(const struct mesh *m)
+{
+	if (m->catch_up.state != MESH_SYNCING || m->catch_up.serves_while_syncing || m->had_data ||
+	    has_writes(&m->origins) || m->members.table.cluster_id != 0)
+		return false;
+	for (unsigned i = 0; i < m->links; i++) {
+		if (has_writes(&m->link[i]->stream->origins))
+			return false;
+	}
+	return has_silent_address(m);
+}
+
+bool catch_up_awaits_cluster(const struct mesh *m)
+{
+	return is_unjoined(m) && channels_have_reported(m) && !expects_link(m, ANSWER_US);
+}
+
 static enum user_sources sources_without_peers(const struct mesh *m)
 {
 	if (!is_alone(m))
@@ -303,7 +330,7 @@ static void note_progress(struct mesh *m)
 {
 	struct catch_up *c = &m->catch_up;
 	unsigned count = partset_count(&c->missing);
-	if (vetting_is_on(m) || may_reuse_stamps(m))
+	if (vetting_is_on(m) || may_reuse_stamps(m) || is_unjoined(m))
 		c->progress_us = m->now.mono_us;
 	if (count < c->missing_min) {
 		c->missing_min = count;
@@ -380,7 +407,7 @@ void catch_up_tick(struct mesh *m)
 	if (c->state == MESH_CAUGHT_UP || c->is_refused)
 		return;
 	c->missing = find_missing(m);
-	if (management_awaits_users(m))
+	if (management_awaits_users(m) || is_unjoined(m))
 		c->missing = partset_all();
 	note_progress(m);
 	if (partset_is_empty(&c->missing)) {

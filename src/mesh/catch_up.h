@@ -13,6 +13,8 @@ void catch_up_refuse_clients(struct mesh *m);
 /* An address in `peers` has refused this node for not being in strong mode. If the node is new, it
  * serves nobody until it has a link: its replies would not be the cluster's. */
 void catch_up_note_strong_seed(struct mesh *m);
+/* Returns true if the node is empty, and serves nobody because its seeds have not answered. */
+bool catch_up_awaits_cluster(const struct mesh *m);
 /* A worker may have fewer writes than it has reported. `cause` completes "shard 0 of node 1". */
 void catch_up_after_loss(struct mesh *m, unsigned shard, const char *cause);
 /* Ahead of ownership_tick(), which acts on the result. */

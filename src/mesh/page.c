@@ -71,9 +71,10 @@ enum mesh_catch_up gossippage_catch_up(const struct gossippage *page, const stru
 	if (state != MESH_SYNCING)
 		return state == MESH_CAUGHT_UP ? MESH_CAUGHT_UP : MESH_BEHIND;
 	uint64_t ready_ms = clock->start.ready_mono_ms;
-	uint64_t alive_ms = page->status[atomic_load(&page->status_version) & 1].mono_ms;
+	const struct gossip_status *last = &page->status[atomic_load(&page->status_version) & 1];
+	uint64_t alive_ms = last->mono_ms;
 	uint64_t since_ms = alive_ms > ready_ms ? alive_ms : ready_ms;
-	bool has_lapsed = ready_ms != 0 && !clock->lacks_partitions &&
+	bool has_lapsed = ready_ms != 0 && !clock->lacks_partitions && !last->mesh.awaits_cluster &&
 			  mono_ms > since_ms + (uint64_t)settings->consistency_wait * 1000;
 	return has_lapsed || settings->serve_while_syncing ? MESH_BEHIND : MESH_SYNCING;
 }

@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "consensus/describe.h"
+#include "catch_up.h"
 #include "membership/members.h"
 #include "membership/reach.h"
 #include "offsets.h"
@@ -143,6 +144,7 @@ void mesh_status(const struct mesh *m, struct mesh_status *ret)
 		ret->stable_ms = min_u64(ret->stable_ms, m->channel[i].stable_ms);
 	}
 	ret->catch_up = m->catch_up.state;
+	ret->awaits_cluster = catch_up_awaits_cluster(m);
 	ret->missing_partitions = partset_count(&m->catch_up.missing);
 	causal_describe(m, ret);
 	ret->member_state = members_self(m)->state;

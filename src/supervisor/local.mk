@@ -70,6 +70,8 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/config/users.c \
 	src/supervisor/config/users.h \
 	src/supervisor/config/users_change.c \
+	src/supervisor/config/users_default.c \
+	src/supervisor/config/users_default.h \
 	src/supervisor/config/users_file.c \
 	src/supervisor/config/users_file.h \
 	src/supervisor/config/users_merge.c \

@@ -45,6 +45,7 @@
 #include "config/password.h"
 #include "config/replicated_users.h"
 #include "config/secret_files.h"
+#include "config/users_default.h"
 #include "config/settings_sync.h"
 #include "crossshard/tickets.h"
 #include "databases.h"
@@ -157,10 +158,6 @@ static void load_settings(struct supervisor *sup)
 	sup->given_settings = sup->settings;
 	if (password_is_ignored(&sup->users, sup->settings.requirepass))
 		log_warn(PASSWORD_IGNORED);
-	const struct cluster_mode mode = cluster_mode(&sup->settings);
-	if (mode.is_member && mode.has_cluster_protocol && mode.has_auto_writers &&
-	    !mode.prefers_primary)
-		log_warn(ANY_WRITER_WARNING);
 	note_default_bind(&sup->settings);
 	settings_warn_ineffective(NULL, &sup->settings);
 	ulimits_check(&sup->settings);
@@ -233,6 +230,7 @@ static void create_node(struct supervisor *sup)
 	superseded_open(sup);
 	colocation_open(sup);
 	member_file_open(sup);
+	users_default_open(sup);
 	rollback_file_open(sup);
 	unsent_files_open();
 	sup->is_adopted = nodepage_open(sup, logfiles_open);

@@ -18,6 +18,7 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/log.h"
+#include "bulkhead/mesh/page.h"
 #include "bulkhead/base/log_queue.h"
 #include "bulkhead/base/proctitle.h"
 #include "bulkhead/ipc/admin.h"
@@ -33,6 +34,7 @@
 #include "config/overrides.h"
 #include "config/secret_files.h"
 #include "config/settings_sync.h"
+#include "config/users_default.h"
 #include "config/users_file.h"
 #include "config/users_wait.h"
 #include "control/handshake.h"
@@ -220,15 +222,23 @@ static void stop_now(struct supervisor *sup)
 /* ---- starting
  * --------------------------------------------------------------------------------- */
 
+static bool awaits_cluster(const struct supervisor *sup)
+{
+	static struct gossip_status status;
+
+	return gossippage_status(sup->segments.gossip_map, clock_mono_ms(), &status) &&
+	       status.mesh.awaits_cluster;
+}
+
 /* systemd hears READY only once clients are served, so that a rolling restart does not go on to
- * the next node too early. */
+ * the next node too early. But the first node of a new cluster needs the next one to be started. */
 static void notify_ready(struct supervisor *sup)
 {
 	const uint32_t up = count_up(sup), all = sup->proxies + sup->shards;
 	char text[1024];
 
 	if (!sup->was_ready || sup->has_notified || sup->is_stopping ||
-	    gossip_catch_up(sup) == MESH_SYNCING)
+	    (gossip_catch_up(sup) == MESH_SYNCING && !awaits_cluster(sup)))
 		return;
 	sup->has_notified = true;
 	node_describe(sup, text, sizeof(text));
@@ -416,8 +426,12 @@ static void on_tick(struct ev_loop *loop, ev_timer *w, int events)
 	if (sup->has_gossip) {
 		users_file_retry();
 		dropped_edits_retry();
-		profile_tick(sup, (users_wait_is_confirmed(sup) ? 0 : PROFILE_USERS_UNCONFIRMED) |
-					  (restore_was_empty() ? PROFILE_RESTORED_EMPTY : 0));
+		if (users_default_needs_restart(sup))
+			upgrade_adopt_local_users(sup);
+		profile_tick(sup,
+			     (users_wait_is_confirmed(sup) ? 0 : PROFILE_USERS_UNCONFIRMED) |
+				     (users_default_is_tentative() ? PROFILE_USERS_TENTATIVE : 0) |
+				     (restore_was_empty() ? PROFILE_RESTORED_EMPTY : 0));
 		restore_watch_tick(sup);
 		import_lease_review(sup);
 		registers_tick(sup);

@@ -82,6 +82,8 @@ def start_members(bench: ModuleType, stack: contextlib.ExitStack, settings: list
                                    f"peer-port={ports[i]}", "cluster-secret=a secret for benchmarks", "shutdown-timeout=0",
                                    "peers=" + " ".join(f"127.0.0.1:{port}" for port in ports)))
         stack.callback(nodes[-1].stop)
+    for node in nodes:
+        node.wait()
     return nodes
 
 

@@ -33,6 +33,8 @@ class Bench:
         try:
             for _ in range(size):
                 start()
+            for node in nodes:
+                node.wait()
             self.drain(nodes)
             yield nodes
         finally:

@@ -92,9 +92,9 @@ class Node(harness.Cluster):
     def redis(self):
         return self.client()
 
-    def start(self):
-        """On the same ports each time, with self.shards and self.settings as they are now. Waits until it serves."""
-        self.start_again()
+    def start(self, serves_alone=True):
+        """On the same ports each time, with self.shards and self.settings as they are now. Waits as _await_ready() does."""
+        self.start_again(serves_alone)
         self.await_all_up()
         return self
 
@@ -240,12 +240,13 @@ class Mesh(list):
 
     def start(self):
         for node in self:
-            node.start()
+            node.start(serves_alone=False)
         for node in self:
             await_event(f"all peers of node {node.node_id} are online",
                         lambda: [p["state"] for p in node.cluster_status()["peers"]] == ["online"] * (len(self) - 1),
                         every=0.02)
         for node in self:
+            node.await_state("ready")
             if node.programs == harness.BIN:  # a release may not report it
                 node.await_catch_up()
         if len(self) in (3, 5, 7) and all(node.settings.get("consistency") == "strong" for node in self):

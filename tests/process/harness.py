@@ -337,23 +337,40 @@ class Cluster:
                 self._command(), stdin=subprocess.DEVNULL, stdout=log, stderr=log,
                 preexec_fn=self._child_setup, **options)
 
-    def start_again(self):
+    def start_again(self, serves_alone=True):
         """After its end, on the same port. It must have as many descriptors as the first one had."""
         self.launch()
-        assert self._await_ready(), self.log_tail()
+        assert self._await_ready(serves_alone), self.log_tail()
 
-    def _await_ready(self):
-        """False if somebody else took the port between our look and the server's start."""
+    def _catch_up_state(self):
+        return json.loads(self._admin("cluster status --json")[1]).get("catch_up_state")
+
+    def _serve_without_cluster(self):
+        """What an operator does to use an empty member whose peers are not there yet."""
+        with plain_client.Redis("127.0.0.1", self.port, password=self.settings.get("requirepass"), socket_timeout=60) as client:
+            client.config_set("serve-while-syncing", "yes")
+            await_event("the node has stopped waiting", lambda: self._catch_up_state() in ("caught_up", "behind"))
+            client.config_set("serve-while-syncing", "no")
+
+    def _await_ready(self, serves_alone=True):
+        """False if somebody else took the port between our look and the server's start.
+
+        An empty member that waits for its cluster counts as started. With `serves_alone`, one with writers = any and its own users
+        is made to serve."""
         def is_ready():
             code = self.process.poll()
             if code is not None:
                 return f"exit {code}"
             with contextlib.suppress(OSError, ValueError):
-                return self.status()["state"] == "ready"
+                state = self.status()["state"]
+                return "unjoined" if state == "syncing" and self._catch_up_state() == "awaiting_cluster" else state == "ready"
             return False
 
         answer = await_event("the node is ready", is_ready, READY_S)
-        if answer is True:
+        writers = self.settings.get("writers", self._member_environment().get("BULKHEAD_WRITERS"))
+        if answer == "unjoined" and serves_alone and writers == "any" and self.settings.get("replicate_users") != "yes":
+            self._serve_without_cluster()
+        if answer in (True, "unjoined"):
             return True
         if self.process.returncode == 75:
             return False

@@ -74,10 +74,10 @@ class Operator:
         assert program in FILE_TOOLS, f"not a program that examples may run: {line}"
         return [program, *args]
 
-    def run(self, line, status=0):
+    def run(self, line, status=0, umask=-1):
         """Runs a command to its end, checks its exit status and returns its output."""
         result = subprocess.run(self.argv(line), cwd=self.root, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                                stderr=subprocess.STDOUT, text=True, timeout=120, check=False)
+                                stderr=subprocess.STDOUT, text=True, timeout=120, check=False, umask=umask)
         assert result.returncode == status, f"{line}\n{result.stdout}"
         return result.stdout
 
@@ -121,6 +121,8 @@ class Operator:
 
     def _enter(self, line):
         line = line.replace("./scripts/run", "bulkheadd --dir data")  # without installing and building
+        if private := re.fullmatch(r"\(umask 077; (.*)\)", line):
+            return self.run(private[1], umask=0o077)
         if line.startswith("bulkheadd ") and "--check" not in line:
             self.start(line)
             return ""

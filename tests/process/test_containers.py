@@ -6,7 +6,9 @@ import platform
 import re
 import struct
 import subprocess
+import textwrap
 
+import modes
 import pytest
 from harness import BIN, NOT_ARCHIVED, TOP, await_event, free_port
 
@@ -82,3 +84,21 @@ def test_the_manifests_name_settings_and_this_version(manifest):
     assert names and all({name, name.removesuffix("-file")} & settings for name in names)
     version = subprocess.check_output([BIN / "bulkheadctl", "--version"], text=True).split()[1].rstrip(",")
     assert set(re.findall(r"bulkhead:(\d+\.\d+\.\d+)", text)) == {version}
+
+
+def test_a_pod_that_has_left_joins_again_with_its_old_volume(make_mesh):
+    script = textwrap.dedent(re.search(r"- \|\n((?: {14}.*\n)+)", (TOP / "conf/kubernetes.yaml").read_text())[1])
+    staying, leaving = make_mesh([1, 1], has_member_defaults=True)
+
+    def replace_pod():
+        assert leaving.stop() == 0
+        subprocess.run(["sh", "-ec", script], cwd=leaving.directory, check=True)
+        leaving.start()
+
+    modes.call([staying, leaving], "SET", "k", "v")
+    replace_pod()
+    assert not list(leaving.directory.glob("left.*"))
+    leaving.ctl("cluster", "leave")
+    replace_pod()
+    await_event("it is a member with the data", lambda: staying.peer(2).get("state") == "online" and leaving.redis.get("k"))
+    assert list(leaving.directory.glob("left.*/wal"))

@@ -356,7 +356,7 @@ def consecutive_ports(count):
 def test_run_cluster(tmp_path):
     ports = consecutive_ports(6)
     command = [harness.TOP / "scripts/run-cluster", "--cluster", "3", "--dir", tmp_path, f"--port={ports[0]}",
-               f"--peer-port={ports[3]}", "--shards", "1"]
+               f"--peer-port={ports[3]}", "--shards", "1", "--set", "writers=any"]
     output = tmp_path / "output"
     for runs, sig in enumerate([signal.SIGINT, signal.SIGTERM], 1):
         with output.open("w") as out, subprocess.Popen(command, stdout=out, stderr=out) as script:
@@ -379,7 +379,7 @@ def test_run_cluster(tmp_path):
 def test_run_cluster_prints_the_ways_to_the_primary(tmp_path):
     names, ports = ("port", "peer-port", "sentinel-port", "primary-port", "admin-port"), consecutive_ports(10)
     command = [harness.TOP / "scripts/run-cluster", "--cluster", "2", "--dir", tmp_path, "--shards", "1",
-               *(f"--{name}={port}" for name, port in zip(names, ports[::2])), "--set", "writers=primary"]
+               *(f"--{name}={port}" for name, port in zip(names, ports[::2]))]
     output = tmp_path / "output"
     with output.open("w") as out, subprocess.Popen(command, stdout=out, stderr=subprocess.DEVNULL) as script:
         try:

@@ -168,7 +168,8 @@ def test_commands_succeed_and_keep_the_data(running, section):
 def test_cluster_member(configured, section):
     configured.placeholders["16379"] = str(harness.free_port())
     assert "node 1 of cluster" in configured.follow(section)
-    assert configured.client().incr("served while the peers are down") == 1
+    harness.await_event("it waits for the others",
+                        lambda: "has not met its cluster" in configured.run("bulkheadctl --dir /var/lib/bulkhead cluster status"), every=0.05)
 
 
 def test_timelines_of_concurrent_writes(make_mesh):

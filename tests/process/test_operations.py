@@ -183,7 +183,7 @@ def test_adopting_a_rule_checks_the_configuration(make_mesh):
     joining.start()
     (joining.directory / "bulkhead.conf").write_text("no-such-setting = 1\n")
     first.start()
-    await_event("the restart is refused", lambda: "restart for the colocate rule refused" in joining.log())
+    await_event("the restart is refused", lambda: "restart for the cluster's settings refused" in joining.log())
     (joining.directory / "bulkhead.conf").write_text("")
     await_event("it restarts", lambda: "restarting to adopt it" in joining.log())
     first.await_peers(1)  # the restart ends a control connection to the other node

@@ -208,7 +208,7 @@ def test_a_first_replication_factor_without_a_choice_of_writers(make_mesh, write
     mesh = make_mesh([1, 1])
     write(mesh, KEYS)
     mesh.await_converged()
-    restart_all(mesh, replication_factor=2)
+    restart_all(mesh, replication_factor=2, writers="auto")
     assert "set writers = primary for locks and queues, or writers = any" in mesh[0].log()
     warnings = mesh[0].log().count("writers is not set")
     restart_all(mesh, writers=writers)

@@ -118,6 +118,7 @@ START_TEST(test_epochs_of_an_emptied_node_stay_when_its_clock_steps_back)
 {
 	start_with_unsynced_writes();
 	isolate(a);
+	a->serves_while_syncing = true; /* or else it waits for its cluster */
 	recover(LOSE_DISK, 0);
 	sim_run(SECOND);
 	a->skew_ms = -30000;

@@ -12,23 +12,22 @@ enum placement { PLAIN, SLOTS, FACTOR, HOT_FACTOR, PLACEMENTS };
 static const struct setup {
 	const char *consistency, *writers;
 	enum placement placement;
-	bool is_default; /* `writers = auto` gives the same */
 	const char *properties;
 } setups[] = {
-	{ "eventual", "any", PLAIN, true, "all-keys one-role" },
-	{ "eventual", "any", SLOTS, true, "slots all-keys" },
-	{ "eventual", "any", FACTOR, false, "slots" },
-	{ "eventual", "any", HOT_FACTOR, true, "slots" },
-	{ "eventual", "primary", PLAIN, false, "all-keys one-role primary" },
-	{ "eventual", "primary", SLOTS, false, "slots all-keys primary" },
-	{ "eventual", "primary", FACTOR, true, "slots primary" },
-	{ "eventual", "primary", HOT_FACTOR, false, "slots primary" },
-	{ "causal", "any", PLAIN, true, "all-keys one-role" CAUSAL },
-	{ "causal", "any", SLOTS, true, "slots all-keys" CAUSAL },
-	{ "causal", "primary", PLAIN, false, "all-keys one-role primary" CAUSAL },
-	{ "causal", "primary", SLOTS, false, "slots all-keys primary" CAUSAL },
-	{ "strong", "primary", PLAIN, true, "all-keys one-role primary" STRONG },
-	{ "strong", "primary", SLOTS, true, "slots all-keys one-role primary" STRONG },
+	{ "eventual", "any", PLAIN, "all-keys one-role" },
+	{ "eventual", "any", SLOTS, "slots all-keys" },
+	{ "eventual", "any", FACTOR, "slots" },
+	{ "eventual", "any", HOT_FACTOR, "slots" },
+	{ "eventual", "primary", PLAIN, "all-keys one-role primary" },
+	{ "eventual", "primary", SLOTS, "slots all-keys primary" },
+	{ "eventual", "primary", FACTOR, "slots primary" },
+	{ "eventual", "primary", HOT_FACTOR, "slots primary" },
+	{ "causal", "any", PLAIN, "all-keys one-role" CAUSAL },
+	{ "causal", "any", SLOTS, "slots all-keys" CAUSAL },
+	{ "causal", "primary", PLAIN, "all-keys one-role primary" CAUSAL },
+	{ "causal", "primary", SLOTS, "slots all-keys primary" CAUSAL },
+	{ "strong", "primary", PLAIN, "all-keys one-role primary" STRONG },
+	{ "strong", "primary", SLOTS, "slots all-keys one-role primary" STRONG },
 };
 
 static struct settings settings;
@@ -79,11 +78,10 @@ static const char *properties(void)
 
 static const struct setup *find_listed(const struct setup *given)
 {
-	const bool is_auto = strcmp(given->writers, "auto") == 0;
+	const char *writers = strcmp(given->writers, "auto") == 0 ? "primary" : given->writers;
 	for (const struct setup *s = setups; s < setups + sizeof(setups) / sizeof(*setups); s++) {
 		if (strcmp(s->consistency, given->consistency) == 0 &&
-		    s->placement == given->placement &&
-		    (is_auto ? s->is_default : strcmp(s->writers, given->writers) == 0))
+		    s->placement == given->placement && strcmp(s->writers, writers) == 0)
 			return s;
 	}
 	return NULL;

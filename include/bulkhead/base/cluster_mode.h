@@ -52,16 +52,12 @@ static inline __attribute__((always_inline)) struct cluster_mode cluster_mode(
 	const bool is_strong = s->consistency == CONSISTENCY_STRONG;
 	const bool has_factor = s->replication_factor != 0;
 	const bool has_slots = s->cluster_enabled || has_factor;
-	/* The extra copies of a hot partition relieve it only if they take writes. */
-	const bool wants_primary = s->writers == WRITERS_AUTO
-					   ? has_factor && s->replication_factor_max == 0
-					   : s->writers == WRITERS_PRIMARY;
 	return (struct cluster_mode){
 		.is_member = is_member,
 		.has_cluster_protocol = has_slots,
 		.has_all_keys = !has_factor,
 		.has_one_role = !has_slots || is_strong,
-		.prefers_primary = is_member && (is_strong || wants_primary),
+		.prefers_primary = is_member && s->writers != WRITERS_ANY,
 		.has_auto_writers = s->writers == WRITERS_AUTO,
 		.has_consensus = is_strong,
 		.switches_in_round = is_strong,

@@ -92,6 +92,7 @@ struct mesh_config {
 	struct mesh_commit commit;
 	struct mesh_offset offset;
 	bool prefers_primary;    /* if the cluster is new */
+	bool has_auto_writers;   /* the operator has not chosen the mode */
 	struct partset writable; /* by the workers, under the routes that they have now */
 	/* Not 0: for tests, it acts as an older release with that newest version and no lanes. */
 	unsigned protocol_max;
@@ -394,6 +395,7 @@ struct mesh_status {
 	uint32_t members;                     /* with this node, unless it was removed */
 	uint32_t protocol, protocol_max;      /* the version in use, and this node's newest */
 	char cluster_id[CLUSTER_ID_SIZE];     /* empty: none yet */
+	uint8_t awaits_cluster;               /* it is empty, and its seeds have not answered */
 	uint16_t revived_id, revived_min_ago; /* of a removed node whose data was copied; or 0 */
 	struct mesh_audit_status audit;
 	struct mesh_offset offset;

@@ -118,7 +118,8 @@ void cluster_id_encode(uint64_t id, struct buf *out);
 uint64_t cluster_id_decode(struct wire *in);
 
 /* Returns the mode in force at a node that starts with this table, which may be NULL. */
-struct writers_mode membership_writers(const struct member_table *saved, bool prefers_primary);
+struct writers_mode membership_writers(const struct member_table *saved, bool prefers_primary,
+				       bool is_auto);
 
 /* Returns a bit for each of the shards that has a lost partition. */
 uint64_t membership_lost_shards(const struct member_table *table, unsigned shards);

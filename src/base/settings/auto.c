@@ -105,6 +105,8 @@ void settings_resolve_for(struct settings *s, const struct settings_machine *m)
 	if (is_auto[SETTING_ID_colocate])
 		strcpy(s->colocate,
 		       cluster_mode(s).has_cluster_protocol ? COLOCATE_NONE : COLOCATE_OF_NEW_DATA);
+	if (is_auto[SETTING_ID_replicate_users]) /* an existing cluster may differ */
+		s->replicate_users = cluster_mode(s).is_member;
 	if (is_auto[SETTING_ID_arena_gib])
 		s->arena_gib = auto_arena_gib(s, m);
 }

@@ -172,9 +172,11 @@ static void writers_decode(struct wire *in, struct writers_mode *ret)
 	(void)wire_require(in, ret->has_primary || skip(in, "any\n"));
 }
 
-struct writers_mode membership_writers(const struct member_table *saved, bool prefers_primary)
+/* A node that has met no other follows its setting, unless that leaves the mode as it is. */
+struct writers_mode membership_writers(const struct member_table *saved, bool prefers_primary,
+				       bool is_auto)
 {
-	if (saved == NULL || (saved->writers.version == 0 && saved->rows <= 1))
+	if (saved == NULL || (saved->writers.version == 0 && saved->rows <= 1 && !is_auto))
 		return (struct writers_mode){ 0, prefers_primary };
 	if (saved->writers.version == 0 && !saved->writers.has_primary)
 		return (struct writers_mode){ 1, false };

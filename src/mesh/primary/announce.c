@@ -231,6 +231,7 @@ void announce_on_primary(struct mesh *m, struct peer_link *l, struct wire *in)
 	/* No peer may switch a node in strong mode to several writers. */
 	if (!wire_require(in, m->consensus == NULL || (flags & HAS_PRIMARY)))
 		return;
+	theirs->stance.writers = writers;
 	mode_merge(m, (struct writers_mode){ version, flags & HAS_PRIMARY });
 	read_records(m, l, in);
 	await_reshard(m, l, flags);

@@ -2,6 +2,9 @@
  * only when every member has the other one in its `writers` setting, so no single node can give a
  * cluster a second writer or take its writers away.
  *
+ * A new node has version 0, and so yields to any cluster that it joins. Nodes that form a new
+ * cluster take primaries, unless one has `writers = any` and none has `writers = primary`.
+ *
  * Invariant: a mode with primaries has a version only in a cluster whose protocol has them. It
  * depends on peers and the member file, so it is not asserted.
  */
@@ -22,11 +25,26 @@ static void store(struct mesh *m, struct writers_mode mode)
 	m->primary.is_due = true;
 }
 
+/* Returns a node that has this setting, among this one and its connected peers, or 0. */
+static unsigned find_setting(const struct mesh *m, enum mesh_writers writers)
+{
+	if (m->primary.stance.writers == writers)
+		return m->self.node_id;
+	for (unsigned i = 0; i < m->links; i++) {
+		if (m->link[i]->primary.stance.writers == writers)
+			return m->link[i]->peer->node_id;
+	}
+	return 0;
+}
+
 void mode_merge(struct mesh *m, struct writers_mode mode)
 {
 	const struct writers_mode *own = &m->members.table.writers;
+	const bool has_primary_on_tie = mode.version > 0 || !find_setting(m, MESH_WRITERS_ANY) ||
+					find_setting(m, MESH_WRITERS_PRIMARY);
 	if (mode.version > own->version ||
-	    (mode.version == own->version && mode.has_primary && !own->has_primary))
+	    (mode.version == own->version && mode.has_primary != own->has_primary &&
+	     mode.has_primary == has_primary_on_tie))
 		store(m, mode);
 }
 
@@ -37,13 +55,7 @@ static enum mesh_writers other_mode(const struct mesh *m)
 
 unsigned mode_dissenter(const struct mesh *m)
 {
-	if (m->primary.stance.writers == other_mode(m))
-		return m->self.node_id;
-	for (unsigned i = 0; i < m->links; i++) {
-		if (m->link[i]->primary.stance.writers == other_mode(m))
-			return m->link[i]->peer->node_id;
-	}
-	return 0;
+	return find_setting(m, other_mode(m));
 }
 
 void mode_tick(struct mesh *m)

@@ -37,7 +37,8 @@ void primary_open(struct mesh *m, const struct mesh_config *config)
 	struct primary *pr = &m->primary;
 	struct member_table *table = &m->members.table;
 	const struct member_table *saved = config->membership;
-	table->writers = membership_writers(saved, config->prefers_primary || config->is_strong);
+	table->writers = membership_writers(saved, config->prefers_primary || config->is_strong,
+					    config->has_auto_writers);
 	if (config->is_strong && !table->writers.has_primary)
 		table->writers = (struct writers_mode){ table->writers.version + 1, true };
 	for (unsigned p = 0; p < BH_PARTITIONS && saved != NULL; p++) {

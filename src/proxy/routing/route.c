@@ -710,7 +710,7 @@ static bool parts_may_be_refused(void)
 	if (mode.switches_in_round) /* all shards change roles at one point */
 		return false;
 	/* The lease may end. The setting changes before the cluster's mode does. */
-	return proxy.has_primary || mode.prefers_primary;
+	return proxy.has_primary || (mode.prefers_primary && !mode.has_auto_writers);
 }
 
 /* Returns true if the shards cannot run their parts of the command independently (ADR 13). */

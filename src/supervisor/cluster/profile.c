@@ -86,7 +86,9 @@ static struct slice slice_of_text(const char *text)
 static void put_setting(const struct settings *s, enum settings_id id, struct buf *out)
 {
 	char scratch[SETTINGS_VALUE_MAX];
-	const struct slice value = slice_of_text(config_value(s, id, scratch));
+	const char *text = config_value(s, id, scratch);
+	/* For this setting, `auto` gives different values on nodes that are otherwise equal. */
+	const struct slice value = slice_of_text(id == SETTING_ID_replicate_users ? scratch : text);
 	const uint16_t digest = (uint16_t)hash_xxh3(value.ptr, value.len);
 	const struct slice hidden = { (const uint8_t *)&digest, sizeof(digest) };
 
@@ -171,6 +173,16 @@ static struct pair next_pair(struct wire *section)
 	return (struct pair){ name, wire_bytes(section) };
 }
 
+/* Returns a pair without a name if the section lacks that one. */
+static struct pair find_pair(struct wire section, struct slice name)
+{
+	struct pair p = next_pair(&section);
+
+	while (p.name.len > 0 && !slice_equals(name, p.name))
+		p = next_pair(&section);
+	return p;
+}
+
 static int shown(struct slice s)
 {
 	return s.len < SHOWN_BYTES_MAX ? (int)s.len : SHOWN_BYTES_MAX;
@@ -199,12 +211,8 @@ __attribute__((format(printf, 2, 3))) static void add(char list[SLOT_REASON_MAX]
 static void compare_settings(struct wire ours, struct wire theirs, char list[SLOT_REASON_MAX])
 {
 	for (const enum settings_id *id = agreed; ours.left > 0; id++) {
-		const struct pair a = next_pair(&ours);
-		struct wire rest = theirs;
-		struct pair b = next_pair(&rest);
+		const struct pair a = next_pair(&ours), b = find_pair(theirs, a.name);
 
-		while (b.name.len > 0 && !slice_equals(a.name, b.name))
-			b = next_pair(&rest);
 		if (b.name.len == 0 || slice_equals(a.value, b.value))
 			continue;
 		if (settings_flags(*id) & SETTING_SENSITIVE)
@@ -302,6 +310,15 @@ bool profile_flags(uint32_t node_id, unsigned *ret)
 	if (n)
 		*ret = decode(n->body).flags;
 	return n != NULL;
+}
+
+bool profile_has_setting(uint32_t node_id, enum settings_id id, const char *value)
+{
+	const struct definition_notice *n = registers_find(DEFINITION_PROFILE, name_of(&node_id));
+	const struct slice name = slice_of_text(settings_name(id));
+
+	return n &&
+	       slice_equals(find_pair(decode(n->body).settings, name).value, slice_of_text(value));
 }
 
 void profile_compare(uint32_t node_id, struct profile_differences *ret)

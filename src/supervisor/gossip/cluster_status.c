@@ -209,7 +209,9 @@ void cluster_status_text(const struct supervisor *sup, struct buf *out)
 		   describe_state(mesh->member_state));
 	text_protocol(mesh, out);
 	buf_printf(out, "cluster id: %s\n", mesh->cluster_id[0] ? mesh->cluster_id : "none yet");
-	if (mesh->catch_up != MESH_CAUGHT_UP)
+	if (mesh->awaits_cluster)
+		buf_append_str(out, AWAITS_CLUSTER_TEXT "; " AWAITS_CLUSTER_ADVICE "\n");
+	else if (mesh->catch_up != MESH_CAUGHT_UP)
 		buf_printf(out, "catching up: %u of %d partitions left, clients %s\n",
 			   mesh->missing_partitions, BH_PARTITIONS,
 			   mesh->catch_up == MESH_SYNCING ? "wait" : "may read old data");

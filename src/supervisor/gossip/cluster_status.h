@@ -6,6 +6,10 @@
 
 #include "supervisor.h"
 
+#define AWAITS_CLUSTER_TEXT "the node is empty and has not met its cluster"
+#define AWAITS_CLUSTER_ADVICE \
+	"start a member that has the data, or for a new cluster every node in peers"
+
 /* Copies the status that gossip has published. Returns false if it is stale. Members only. */
 bool cluster_status_read(const struct supervisor *sup, struct figure_source *v);
 

@@ -27,6 +27,7 @@
 static struct {
 	struct member_table table;
 	struct buf text; /* of the table */
+	bool is_new;     /* at this start, gossip had never saved the table */
 	bool is_dirty;   /* the file does not have the text yet */
 	int error;       /* of the last attempt to write it */
 	/* The save that gossip waits for. */
@@ -111,7 +112,8 @@ static bool has_primary(const struct settings *s)
 	const struct cluster_mode mode = cluster_mode(s);
 	return mode.is_member &&
 	       (mode.has_consensus ||
-		membership_writers(&members.table, mode.prefers_primary).has_primary);
+		membership_writers(&members.table, mode.prefers_primary, mode.has_auto_writers)
+			.has_primary);
 }
 
 void member_file_open(struct supervisor *sup)
@@ -125,6 +127,9 @@ void member_file_open(struct supervisor *sup)
 	(void)unlinkat(sup->dir_fd, LOG_DIR "/" WAL_DETACHED_NAME, 0);
 	file.has_origin = cluster_mode(s).has_consensus;
 	exists = read_file(sup);
+	members.is_new = table->rows == 0;
+	if (members.is_new)
+		table->writers = (struct writers_mode){ 0, cluster_mode(s).prefers_primary };
 	former_names_open(sup, table->cluster_name);
 	if (exists && (table->node_id != (unsigned)s->node_id ||
 		       strcmp(table->cluster_name, s->cluster_name) != 0)) {
@@ -134,7 +139,7 @@ void member_file_open(struct supervisor *sup)
 		table->rows = table->seeds = 0;
 		table->cluster_id = 0;
 		table->is_read_only = false;
-		table->writers = (struct writers_mode){ 0 };
+		table->writers.version = 0;
 		table->vote_state = (struct vote_state){ 0 };
 		memset(table->primary, 0, sizeof(table->primary));
 	}
@@ -147,8 +152,10 @@ void member_file_open(struct supervisor *sup)
 	file.arg = sup;
 	if (table->rule_change.rule_hash % 2 == 0 && table->rule_change.refuses_writes)
 		colocation_note_postponed();
-	if (cluster_mode(s).has_auto_writers && cluster_mode(s).prefers_primary && !has_primary(s))
-		log_warn(ANY_WRITER_WARNING);
+	if (cluster_mode(s).has_auto_writers && !has_primary(s))
+		log_warn("writers is not set, and this cluster takes writes on every node, so a "
+			 "lock can have several holders; set writers = primary for locks and "
+			 "queues, or writers = any to keep this");
 	if (!exists || members.is_dirty)
 		save_table(sup);
 }
@@ -254,9 +261,19 @@ static bool is_member_with_peers(void)
 	return has_peers;
 }
 
+bool member_file_is_new(void)
+{
+	return members.is_new;
+}
+
+bool member_file_has_cluster_id(void)
+{
+	return cluster_id_in_force(members.table.cluster_id) != 0;
+}
+
 bool member_file_lacks_cluster_id(void)
 {
-	return is_member_with_peers() && cluster_id_in_force(members.table.cluster_id) == 0;
+	return is_member_with_peers() && !member_file_has_cluster_id();
 }
 
 bool member_file_may_lack_partitions(void)

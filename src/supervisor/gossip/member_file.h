@@ -6,11 +6,6 @@
 
 #include "supervisor.h"
 
-#define ANY_WRITER_WARNING \
-	"writers is not set, so every node takes writes, and after a restart cluster clients may " \
-	"use different nodes for one key; set writers = primary for locks and queues, or " \
-	"writers = any to keep this"
-
 /* Reads or creates the file; fatal if that fails. Once, at start, before the WAL's directories are
  * made. Does nothing on a standalone node. */
 void member_file_open(struct supervisor *sup);
@@ -19,6 +14,10 @@ void member_file_open(struct supervisor *sup);
  * the old data. Fatal on failure. Before member_file_open(). */
 void member_file_restore(struct supervisor *sup, uint64_t cluster_id);
 
+/* Returns true if the directory had never run as a member before this start. */
+bool member_file_is_new(void);
+/* Returns true if the node has belonged to a cluster whose members had all met. */
+bool member_file_has_cluster_id(void);
 /* Returns true if the node has peers, and no cluster id keeps other nodes out. */
 bool member_file_lacks_cluster_id(void);
 

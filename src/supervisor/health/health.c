@@ -576,7 +576,10 @@ static void check_catch_up(const struct mesh_status *mesh, bool is_current, stru
 	const struct amount left = amount(mesh->missing_partitions, "partitions left");
 	const char *detail = is_current ? left.text : "";
 
-	if (mesh->catch_up == MESH_SYNCING)
+	if (mesh->awaits_cluster)
+		add(h, HEALTH_CATCHING_UP, AWAITS_CLUSTER_ADVICE,
+		    AWAITS_CLUSTER_TEXT ", clients get LOADING");
+	else if (mesh->catch_up == MESH_SYNCING)
 		add(h, HEALTH_CATCHING_UP, detail, CATCHING_UP_TEXT);
 	else if (mesh->catch_up == MESH_BEHIND)
 		add(h, HEALTH_BEHIND_PEERS, detail,

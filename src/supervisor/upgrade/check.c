@@ -85,6 +85,9 @@ void upgrade_check_finish(struct supervisor *sup)
 		probe_role(sup, ROLE_SEARCH, on_probed, 0);
 	ev_run(sup->loop, 0);
 	for (enum settings_id id = 0; id < SETTINGS_COUNT; id++) {
+		/* This value keeps what the running node has, which that node need not know. */
+		if (id == SETTING_ID_replicate_users && sup->settings.is_auto[id])
+			continue;
 		if (is_reported(id))
 			printf("setting %s %s\n", settings_name(id),
 			       config_value(&sup->settings, id, value));

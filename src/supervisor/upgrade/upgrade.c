@@ -34,6 +34,7 @@
 #include "bulkhead/command/numbers.h"
 #include "bulkhead/ipc/admin.h"
 #include "bulkhead/ipc/region.h"
+#include "bulkhead/ipc/saved_users.h"
 #include "bulkhead/ipc/staged_restore.h"
 #include "bulkhead/ipc/shardpage.h"
 #include "bulkhead/ipc/version.h"
@@ -652,7 +653,8 @@ void upgrade_begin(struct admin_client *client, enum operation kind, bool is_che
 		[OPERATION_UPGRADE] = { "upgrade", run_upgrade },
 		[OPERATION_NODE_RESTART] = { "restart", run_node_restart },
 		[OPERATION_RESTORE] = { "restore", run_restore },
-		[OPERATION_RULE_CHANGE] = { "restart for the colocate rule", permit_rule_change },
+		[OPERATION_RULE_CHANGE] = { "restart for the cluster's settings",
+					    permit_rule_change },
 	};
 	struct operation_request request = { .kind = kind,
 					     .check = check_successor,
@@ -710,6 +712,16 @@ void upgrade_adopt_rule(struct slot *gossip, const struct control_message *msg)
 	if (!may_restart_for_rule(sup) || colocation_hand_over(rule.value) != 0)
 		return; /* gossip asks again */
 	log_info("the cluster has colocate '%s': restarting to adopt it", rule.value);
+	stop_roles(sup, OPERATION_RULE_CHANGE, 0);
+}
+
+void upgrade_adopt_local_users(struct supervisor *sup)
+{
+	if (!member_file_is_saved() || !may_restart_for_rule(sup))
+		return;
+	if (unlinkat(sup->dir_fd, USERS_FILE_NAME, 0) != 0)
+		return;
+	log_info("the cluster does not replicate its users: restarting with replicate-users = no");
 	stop_roles(sup, OPERATION_RULE_CHANGE, 0);
 }
 

@@ -25,6 +25,9 @@ void upgrade_after_stop(struct supervisor *sup);
 
 /* Handles CONTROL_COLOCATE: restarts the node from its files, with its cluster's placement rule. */
 void upgrade_adopt_rule(struct slot *gossip, const struct control_message *msg);
+/* Restarts the node from its files, without replicated users. The checks take time, so the caller
+ * repeats this for as long as the restart is needed. */
+void upgrade_adopt_local_users(struct supervisor *sup);
 
 /* Before the workers are asked to stop. */
 void upgrade_tell_workers(struct supervisor *sup);

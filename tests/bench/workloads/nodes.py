@@ -74,6 +74,8 @@ def start_bulkhead(bench: ModuleType, setup: Setup, stack: contextlib.ExitStack)
                   "peers=" + " ".join(f"127.0.0.1:{peer}" for peer in ports)] if setup.hosts > 1 else []
         servers.append(scaling.start(bench, f"{setup.programs}/bulkheadd", scaling.Node(setup.shards, setup.proxies), *member, *setup.settings))
         stack.callback(servers[-1].stop)
+    for server in servers:
+        server.wait()
     if setup.hosts > 1:
         command = [f"{setup.programs}/bulkheadctl", "--dir", servers[0].dir, "cluster", "failover", "--to", "1"]
         failover.wait_for("node 1 is the primary", lambda: subprocess.run(command, capture_output=True, check=False).returncode == 0)
