@@ -24,7 +24,7 @@ check_PROGRAMS =
 EXTRA_PROGRAMS =
 TESTS =
 CLEANFILES =
-EXTRA_DIST = CONTRIBUTING.md LICENSE README.md .clang-format .clang-format-ignore .clang-tidy .dockerignore .editorconfig
+EXTRA_DIST = CHANGELOG.md CONTRIBUTING.md LICENSE README.md .clang-format .clang-format-ignore .clang-tidy .dockerignore .editorconfig
 
 # Modules, from the bottom up.
 include src/base/local.mk

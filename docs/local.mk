@@ -1,13 +1,7 @@
 # docs: texts, and the manual pages, whose version configure fills in.
 EXTRA_DIST += \
 	docs/ARCHITECTURE.md \
-	docs/BACKUP.md \
-	docs/COLOCATION.md \
-	docs/CONTAINERS.md \
-	docs/MONITORING.md \
 	docs/README.md \
-	docs/RECOVERY.md \
-	docs/UPGRADING.md \
 	docs/start/CHECKLIST.md \
 	docs/start/CHOOSING.md \
 	docs/start/MIGRATION.md \

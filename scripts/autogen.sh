@@ -32,7 +32,7 @@ while IFS= read -r file; do
     mkdir -p "$(dirname "$tree/$file")"
     ln -s "../../${slashes//\//../}$file" "$tree/$file"
   fi
-done < <(find configure.ac Makefile.am README.md LICENSE CONTRIBUTING.md .clang-format .clang-format-ignore .clang-tidy .dockerignore .editorconfig \
+done < <(find configure.ac Makefile.am README.md LICENSE CHANGELOG.md CONTRIBUTING.md .clang-format .clang-format-ignore .clang-tidy .dockerignore .editorconfig \
   conf docs include m4 scripts src tests \
   \( -name __pycache__ -o -name .pytest_cache -o -path scripts/build-aux \) -prune -o \
   -type f ! -name '*.pyc' ! -path 'include/bulkhead/config.h*' ! -path include/bulkhead/stamp-h1 -print)

@@ -176,16 +176,6 @@ static uint64_t copy_items(struct replica *r, struct slice items)
 	return (uint64_t)(to - staging_area(r)) + in.left;
 }
 
-/* An earlier release would skip a round that other shards have logged, and its keys would then
- * differ from theirs. */
-static bool may_log(const struct replica *r, bool is_joint)
-{
-	const struct wal *wal = r->sh->journal.wal;
-	if (wal != NULL && wal->keeps_old_format != NULL && *wal->keeps_old_format)
-		return false;
-	return (is_joint || !r->config.has_gate) && !FAULT_BREAKS("whole.log");
-}
-
 static void put_declined(uint64_t number, struct buf *out)
 {
 	const size_t begin = worker_message_begin(out, WORKER_ROUND_DECLINED);
@@ -215,7 +205,7 @@ void round_stage(struct replica *r, struct wire *in, enum refusal pressure, stru
 	words->closes = flags & ROUND_CLOSES;
 	words->cut = cut;
 	words->leads = leads;
-	if (may_log(r, flags & ROUND_IS_JOINT))
+	if (((flags & ROUND_IS_JOINT) || !r->config.has_gate) && !FAULT_BREAKS("whole.log"))
 		words->loggable = number;
 	if (flags & ROUND_IS_JOINT)
 		words->joint = number;

@@ -1,21 +1,9 @@
-/* Reservations of node-memory; see the header. All accesses are sequentially consistent.
- *
- * A supervisor of an earlier release publishes only the node's total. Every holder then counts as
- * measured with 0 bytes, so that it books just its growth. */
+/* Reservations of node-memory; see the header. All accesses are sequentially consistent. */
 #include "bulkhead/ipc/ledger.h"
 
 #include <sys/param.h>
 
 #include "bulkhead/base/panic.h"
-
-static const struct node_ledger none;
-
-static const struct node_ledger *published(const struct ledger *l)
-{
-	const struct node_ledger *node = clockpage_ledger(l->clock);
-	const uint64_t sample = l->clock->memory.sample;
-	return node->sample >= sample ? node : &none;
-}
 
 void ledger_join(struct ledger *l, const struct clockpage *clock, unsigned holder,
 		 _Atomic uint64_t *booked)
@@ -33,20 +21,15 @@ void ledger_watch(struct ledger *l, unsigned holder, const _Atomic uint64_t *boo
 	l->others[l->other_count++] = (struct ledger_holder){ booked, holder };
 }
 
-bool ledger_has_holders(const struct ledger *l)
-{
-	return published(l) != &none;
-}
-
 uint64_t ledger_measured(const struct ledger *l)
 {
-	return published(l)->measured[l->holder] & ~LEDGER_IS_VACANT;
+	return clockpage_ledger(l->clock)->measured[l->holder] & ~LEDGER_IS_VACANT;
 }
 
 uint64_t ledger_others(const struct ledger *l)
 {
-	const struct node_ledger *node = published(l);
-	uint64_t bytes = node == &none ? l->clock->memory.used : node->rest_bytes;
+	const struct node_ledger *node = clockpage_ledger(l->clock);
+	uint64_t bytes = node->rest_bytes;
 	for (unsigned i = 0; i < l->other_count; i++) {
 		/* In this order: a holder drops its booking after it has seen the measurement. */
 		const uint64_t booked = *l->others[i].booked;
@@ -60,7 +43,7 @@ uint64_t ledger_others(const struct ledger *l)
 
 uint64_t ledger_promised(const struct ledger *l)
 {
-	return published(l)->promised_bytes;
+	return clockpage_ledger(l->clock)->promised_bytes;
 }
 
 int64_t ledger_room(const struct ledger *l, unsigned percent, uint64_t total_bytes)

@@ -13,7 +13,6 @@
 #include "bulkhead/log/frame.h"
 #include "bulkhead/log/unsynced.h"
 #include "bulkhead/store/memory.h"
-#include "bulkhead/store/range.h"
 #include "bulkhead/store/replicated.h"
 #include "bulkhead/store/tx.h"
 
@@ -119,30 +118,11 @@ static void move_bytes(uint8_t *to, uint8_t *from, size_t len)
 	}
 }
 
-static bool keeps_old_format(const struct wal *wal)
-{
-	return wal->keeps_old_format != NULL && *wal->keeps_old_format;
-}
-
-/* The supervisor sets its word and then reads `newer_frame`. This does the reverse, and all four
- * accesses are sequentially consistent. So the supervisor knows of every newer effect. */
-static bool may_use_newer_effect(const struct wal *wal)
-{
-	struct log_words *log = &wal->sh->page->log;
-	if (wal->keeps_old_format == NULL)
-		return true;
-	if (*wal->keeps_old_format)
-		return false;
-	tx_touch_quiet(wal->sh, &log->newer_frame, sizeof(log->newer_frame));
-	log->newer_frame = load(&log->end) + 1;
-	return !*wal->keeps_old_format;
-}
-
 /* A frame in memory needs room for its copy in the buffer too. */
 static void make_room(const struct wal *wal, const struct effect *e, uint64_t bytes)
 {
 	struct buf *frame = &wal->sh->journal.frame;
-	if (wal->spill != NULL && !keeps_old_format(wal))
+	if (wal->spill != NULL)
 		effect_spill_removals(wal->sh, e, frame);
 	if (!spill_has(frame->data) || bytes > frame->cap - frame->len)
 		memory_enforce(wal->sh, 0, bytes + MIN(bytes, (uint64_t)JOURNAL_COPY_BYTES_MAX));
@@ -155,10 +135,6 @@ static void emit(struct effect_sink *sink, const struct effect *e)
 	struct buf *frame = &wal->sh->journal.frame;
 	const uint64_t bytes = effect_bytes(e);
 	BH_ASSERT(wal->sh->tx.is_open && !wal->sh->tx.is_prepared);
-	if (e->kind == EFFECT_ZSET_REMOVE_RANGE && !may_use_newer_effect(wal)) {
-		range_expand(wal->sh, e, sink);
-		return;
-	}
 	if (effect_is_too_long(e))
 		tx_out_of_room(wal->sh, TX_SHORT_OF_FORMAT,
 			       "the log takes no effect of this length");
@@ -168,8 +144,7 @@ static void emit(struct effect_sink *sink, const struct effect *e)
 		make_room(wal, e, bytes);
 	if (frame->len == 0)
 		buf_append(frame, &empty, sizeof(empty));
-	const struct effect *logged =
-		e->shorter != NULL && may_use_newer_effect(wal) ? e->shorter : e;
+	const struct effect *logged = e->shorter != NULL ? e->shorter : e;
 	if (!stage(wal, logged))
 		effect_encode(logged, frame);
 	if (wal->notes_keys)
@@ -210,7 +185,6 @@ static void add_part(struct shard *sh, const struct log_part *part)
 	last->shards |= part->shards;
 }
 
-/* An older release would take a stub for the frame. */
 static void put_long_frame(const struct wal *wal, uint64_t lsn)
 {
 	struct journal *j = &wal->sh->journal;
@@ -218,7 +192,7 @@ static void put_long_frame(const struct wal *wal, uint64_t lsn)
 	uint8_t *frame = (uint8_t *)j->frame.data;
 	unstage(wal->sh, lsn);
 	wal_frame_set_checksum(frame, j->frame.len, NULL, 0, lsn);
-	if (wal->spill != NULL && spill_has(frame) && may_use_newer_effect(wal)) {
+	if (wal->spill != NULL && spill_has(frame)) {
 		const struct stub stub = { .mark = STUB_MARK,
 					   .offset = (uint64_t)(frame - wal->spill) };
 		spill_keep(frame);
@@ -276,7 +250,6 @@ void wal_attach(struct wal *wal, struct shard *sh, void (*wait)(struct wal *wal)
 	wal->sh = sh;
 	wal->wait = wait;
 	wal->unwritten_max = UINT64_MAX;
-	wal->keeps_old_format = NULL;
 	sh->sink = &wal->sink;
 	sh->journal.wal = wal;
 	sh->journal.append = append;
@@ -290,7 +263,7 @@ uint64_t wal_expect_frame(struct wal *wal, uint64_t bytes)
 	if (wal->spill == NULL || !spill_is_due(bytes) ||
 	    !spill_reserve(&wal->sh->journal.frame, bytes + bytes / FRAME_SLACK_SHARE))
 		return bytes + MIN(bytes, (uint64_t)JOURNAL_COPY_BYTES_MAX);
-	return keeps_old_format(wal) ? bytes : 0;
+	return 0;
 }
 
 static struct wal_spilled read_stub(const struct shardpage *page, uint64_t bytes)

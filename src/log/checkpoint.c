@@ -208,8 +208,8 @@ static void consider_move(struct checkpoint *c, const struct effect *move)
 	consider(c, &removal);
 }
 
-/* The file may have only some of the members, and an older release may read it. So it gets a
- * removal for each, or, if those do not fit into memory, the set again. */
+/* The file may have only some of the members. So it gets a removal for each, or, if those do not
+ * fit into memory, the set again. */
 static void consider_range(struct checkpoint *c, const struct effect *range)
 {
 	struct listener listener = { { consider_part }, c };

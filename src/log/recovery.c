@@ -176,11 +176,6 @@ static const char *apply_effects(struct shard *sh, const struct wal_view *frame,
 		if (n == 0)
 			return "a record with a valid checksum " UNKNOWN_RECORD;
 		at += n;
-		if (e.kind == EFFECT_STRING_EDIT || e.kind == EFFECT_ZSET_REMOVE_RANGE) {
-			_Atomic uint64_t *newer = &sh->page->log.newer_frame;
-			tx_touch_quiet(sh, newer, sizeof(*newer));
-			*newer = frame->lsn + 1;
-		}
 		bool is_for_all = e.partition == EFFECT_ALL_PARTITIONS;
 		if (!is_for_all && (e.partition < first || e.partition > last))
 			continue;

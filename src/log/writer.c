@@ -57,8 +57,6 @@ void wal_begin(struct wal_writer *w, const struct wal_file *file, const struct w
 	set_file(w, file);
 	w->is_spoiled = file->fd >= 0;
 	log->end = log->written = end->lsn;
-	if (log->newer_frame > end->lsn)
-		log->newer_frame = end->lsn;
 	log->stable = stable;
 	log->synced = stable < file->begin ? file->begin : stable;
 	if (file->fd < 0)

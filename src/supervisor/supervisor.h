@@ -79,7 +79,6 @@ struct slot {
 	struct channel channel;
 	/* It has its segments and GO: whatever changes from now on must reach it as a message. */
 	bool is_granted;
-	uint8_t search_features;    /* from the HELLO of the search process */
 	bool has_accused;           /* it said that another role broke a rule */
 	bool is_reaped;             /* it is dead; what it still said is being read */
 	uint64_t config_generation; /* of the newest CONFIG sent to it */

@@ -1,5 +1,5 @@
 /* Dot arrays against plain ones, with dots near and far and of several nodes, and with rollbacks.
- * Half of the arrays begin in the form of earlier releases. SEED: the first seed. */
+ * SEED: the first seed. */
 #include "../unit/test_base.h"
 #include "../unit/test_store.h"
 #include "bulkhead/base/rand.h"
@@ -29,11 +29,7 @@ static void begin(struct state *s, uint64_t base)
 	s->count = 1 + rng_below(&rng, 20);
 	for (uint64_t i = 0; i < s->count; i++)
 		s->dots[i] = random_dot(base, (unsigned)(base % 4));
-	if (rng_below(&rng, 2) == 0)
-		s->array = dot_array_create_from(&store.sh, s->dots, s->count);
-	else
-		s->array = memcpy(arena_alloc(&store.sh, s->count * DOT_BYTES), s->dots,
-				  s->count * DOT_BYTES);
+	s->array = dot_array_create_from(&store.sh, s->dots, s->count);
 }
 
 static void change(struct state *s, uint64_t dot)

@@ -5,7 +5,6 @@ import shlex
 
 import pytest
 
-import harness
 import manager
 from cluster import contents
 from harness import await_event, long_or_short, seeded
@@ -16,7 +15,6 @@ from test_archive import archive, archived, await_archived, place, stop_archived
 from test_checkpoint import LIBRARY
 from test_colocate import fill, restart, rule_of, used_shards
 from test_handover import await_blocked, wire
-from test_last_release import install
 from test_log import digest, kill_everything, logged
 from test_remedies import refused_start
 from test_reshard import refusal, wires
@@ -270,18 +268,6 @@ def test_a_rule_that_cannot_be_recorded(make_cluster, programs_dir, tmp_path):
     node.expect_errors("bulkhead.colocate")
     restart(node, colocate=re.search(r"cannot record the rule: .*; set colocate = (.*)", change(node, RULE))[1])
     assert rule_of(node) == RULE
-
-
-def test_the_last_release_needs_the_rule_in_the_configuration(make_cluster, released, tmp_path):
-    node = make_cluster(config="colocate = none\n", programs=install(tmp_path / "programs", harness.BIN), **logged())
-    fill(node, "q:")
-    before = contents(node.port)
-    change(node, RULE)
-    install(node.programs, released)
-    assert "Set colocate in the configuration to the rule in use" in node.ctl("upgrade", check=False).stderr
-    (node.directory / "bulkhead.conf").write_text(f"colocate = {RULE}\n")
-    node.ctl("upgrade")
-    assert rule_of(node) == RULE and contents(node.port) == before and node.stop() == 0
 
 
 # ---- the hint ----

@@ -1,7 +1,4 @@
 """Upgrades from the programs of the last release, and in the long run of the one before. scripts/build-release builds them."""
-import os
-import signal
-
 import pytest
 import redis
 
@@ -88,24 +85,30 @@ def test_a_node_keeps_its_checkpoint_and_wal(make_cluster, older, tmp_path):
     assert node.stop() == 0
 
 
-def test_a_cache_keeps_its_memory_and_connections_and_goes_back_through_the_wal(make_cluster, released, tmp_path):
-    """That release lacks some commands, so it cannot take the memory over (ADR 58)."""
+def test_a_cache_is_upgraded_through_the_wal(make_cluster, released, tmp_path):
     node = make_cluster(programs=install(tmp_path / "programs", released))
-    client = node.client(single_connection_client=True)
-    client.client_setname("kept")
+    client = node.client()
     client.set("k", "v")
     install(node.programs, harness.BIN)
-    assert "data kept in memory" in node.ctl("upgrade")
-    install(node.programs, released)
-    with pytest.raises(AssertionError, match="config set appendonly yes"):
+    with pytest.raises(AssertionError, match="the ABI changes(.|\n)*config set appendonly yes"):
         node.ctl("upgrade")
-    assert client.get("k") == "v" and client.client_getname() == "kept"
-
     client.config_set("appendonly", "yes")
     assert client.execute_command("WAITAOF", 1, 0, 0) == [1, 0]
-    node.ctl("upgrade")
+    assert "recovered from disk" in node.ctl("upgrade")
     assert node.client().get("k") == "v"
     assert node.stop() == 0
+
+
+def test_the_way_back_is_an_export(make_cluster, released, tmp_path):
+    node = make_cluster(programs=install(tmp_path / "programs", harness.BIN), appendonly="yes")
+    node.client().set("k", "v")
+    install(node.programs, released)
+    with pytest.raises(AssertionError, match="too old to read this data(.|\n)*export"):
+        node.ctl("upgrade")
+    node.ctl("export", tmp_path / "back.rdb")
+    old = make_cluster(programs=released)
+    old.ctl("import", tmp_path / "back.rdb")
+    assert node.client().get("k") == old.client().get("k") == "v"
 
 
 @pytest.mark.parametrize("consistency", ["eventual", "causal"])
@@ -179,16 +182,6 @@ def test_an_old_replica_gets_a_primarys_merge_by_state_sync(make_mesh, released,
     assert not any("malformed" in node.log() for node in mesh)
 
 
-def test_the_last_release_replays_the_marks_of_a_primary(make_mesh, released):
-    node, = make_mesh([2], writers="primary", appendfsync="always")
-    test_history.run(primary_of([node]), ("RPUSH", "list", "a"), ("COPY", "list", "copy"), ("APPEND", "text", "a"), ("SETBIT", "text", 9, 1))
-    test_history.pipeline(node, [words for i in range(20) for words in [("MULTI",), ("INCR", f"a{i}"), ("INCR", f"b{i}"), ("EXEC",)]])
-    expected = cluster.contents(node.port)
-    node.crash()
-    node.programs = released
-    assert cluster.contents(primary_of([node.start()]).port) == expected and len(expected) == 43
-
-
 def leave_half_synced(node):
     """Stops the node, and marks its data as the last release does during a full sync."""
     node.client().set("half", 1)
@@ -230,48 +223,9 @@ def test_half_a_dataset_reaches_no_peer_before_it_is_accepted(make_mesh):
     await_event("the data arrives", lambda: try_call(peer, "GET", "half") == "1", every=0.02)
 
 
-@pytest.mark.parametrize("has_restarted", [False, True])
-def test_going_back_is_refused_until_the_old_release_can_replay_the_wal(make_cluster, released, tmp_path, has_restarted):
-    node = make_cluster(programs=install(tmp_path / "programs", harness.BIN), appendonly="yes")
-
-    def add(items):
-        client = node.client()
-        for item in items:
-            client.pfadd("seen", item)
-        return client.pfcount("seen")
-
-    add(range(100))
-    if has_restarted:
-        assert node.stop() == 0
-        node.start_again()
-    install(node.programs, released)
-    with pytest.raises(AssertionError, match="bulkheadctl checkpoint"):
-        node.ctl("upgrade")
-    node.ctl("checkpoint")
-    count = add(range(100, 200))
-    node.ctl("upgrade")
-    assert (released / "bulkheadd").samefile(f"/proc/{node.process.pid}/exe")
-    assert node.client().pfcount("seen") == count
-    assert node.stop() == 0
-
-
 def remove_a_large_range(client, key):
     client.zadd(key, {f"{i:04000}": i for i in range(400)})
     assert client.zremrangebyscore(key, 50, 349) == 300
-
-
-def test_the_last_release_gets_the_members_of_a_large_range_in_its_wal(make_cluster, released, tmp_path):
-    node = make_cluster(programs=install(tmp_path / "programs", harness.BIN), appendonly="yes")
-    remove_a_large_range(node.client(), "before")
-    install(node.programs, released)
-    with pytest.raises(AssertionError, match="bulkheadctl checkpoint"):
-        node.ctl("upgrade")
-    node.ctl("checkpoint")
-    remove_a_large_range(node.client(), "after")
-    assert node.stop() == 0
-    node.start_again()
-    assert [node.client().zcard(key) for key in ("before", "after")] == [100, 100]
-    assert node.stop() == 0
 
 
 def test_an_old_peer_follows_a_large_range(make_mesh, released, tmp_path):
@@ -282,71 +236,7 @@ def test_an_old_peer_follows_a_large_range(make_mesh, released, tmp_path):
     assert not any("malformed" in node.log() for node in mesh)
 
 
-def test_a_torn_replica_goes_back_only_when_it_has_caught_up(make_mesh, released, tmp_path):
-    mesh = make_mesh([2, 2], start=False, relayed=True, writers="primary", worker_stall_ms=600000, colocate="none")
-    for node in mesh:
-        node.programs = install(tmp_path / f"programs{node.node_id}", harness.BIN)
-    primary = primary_of(mesh.start())
-    (replica,) = set(mesh) - {primary}
-    near, far = primary.keys_on(0, 1)[0], primary.keys_on(1, 1)[0]
-    test_history.run(primary, ("MSET", near, 0, far, 0))
-    test_history.confirm(primary, 1)
-    test_history.send_one_part(mesh, primary, replica, near, far)
-    install(replica.programs, released)
-    with pytest.raises(AssertionError, match="lacks a part of a transaction"):
-        replica.ctl("upgrade", "--check")
-    os.kill(replica.pid("worker", 1), signal.SIGCONT)
-    await_event("the check passes", lambda: replica.ctl("upgrade", "--check", check=False).returncode == 0, every=0.1)
-    replica.ctl("upgrade")
-    await_event("the old release has both parts", lambda: test_history.read(replica, "MGET", near, far) == ["1", "1"], every=0.05)
-
-
-def test_half_a_dataset_does_not_go_back_as_a_whole_one(make_cluster, released, tmp_path):
-    master = make_cluster()
-    node = make_cluster(programs=install(tmp_path / "programs", harness.BIN), appendonly="yes")
-    leave_half_synced(node)
-    master.client().execute_command("ACL", "SETUSER", "default", "-psync", "-sync")
-    node.settings["replicaof"] = f"127.0.0.1 {master.port}"
-    node.start_again()
-    install(node.programs, released)
-    with pytest.raises(AssertionError, match="incomplete full sync"):
-        node.ctl("upgrade")
-    assert node.stop() == 0
-    node.start_again()
-    assert is_loading(node)
-    assert node.stop() == 0
-
-
-def test_integers_and_long_values_pass_between_the_releases(make_cluster, released, tmp_path):
-    """The old release's intsets and blocks of three pages stay in memory, and it reads intsets with a base from a checkpoint."""
-    node = make_cluster(programs=install(tmp_path / "programs", released), appendonly="yes")
-    firsts = (-20, 100000, 1 << 40)
-
-    def write(number):
-        client = node.client()
-        for first in firsts:
-            client.sadd(f"set{first}", *range(first + 40 * number, first + 40 * number + 40))
-            assert client.smismember(f"set{first}", [first - 1, first, first + 40 * number + 39]) == [0, 1, 1]
-        client.append("text", "x" * (500 if number else 9000))
-        client.set(f"text{number}", "y" * 9000)
-        return cluster.contents(node.port)
-
-    write(0)
-    install(node.programs, harness.BIN)
-    assert "data kept in memory" in node.ctl("upgrade")
-    write(1)
-    node.client().delete("text0")
-    expected = write(2)
-    node.ctl("checkpoint")
-    assert node.stop() == 0
-    install(node.programs, released)
-    node.start()
-    assert cluster.contents(node.port) == expected
-    assert node.client().smembers("set100000") == {str(100000 + i) for i in range(120)}
-
-
-def test_metadata_passes_between_the_releases(make_mesh, released, tmp_path):
-    """The old release's dots and ids stay in memory, and it reads the compressed ones from a checkpoint."""
+def test_a_member_keeps_its_metadata(make_mesh, released, tmp_path):
     node, = make_mesh([1], start=False, appendonly="yes")
     node.programs = install(tmp_path / "programs", released)
     node.start()
@@ -359,17 +249,9 @@ def test_metadata_passes_between_the_releases(make_mesh, released, tmp_path):
         return cluster.contents(node.port)
 
     write(1)
-    install(node.programs, harness.BIN)
-    assert "data kept in memory" in node.ctl("upgrade")
+    node.ctl("checkpoint")
     expected = write(2)
-    node.ctl("checkpoint")
-    assert node.stop() == 0
-    node.start()  # loading folds at once
-    node.await_catch_up()
-    node.ctl("checkpoint")
-    assert node.stop() == 0
-    install(node.programs, released)
-    node.start()
+    upgrade(node, is_in_place=True)
     node.await_catch_up()
     assert cluster.contents(node.port) == expected
     write(3)

@@ -432,30 +432,7 @@ def test_a_file_name_identifies_a_page():
     assert len({page.name for page in manual.MANUAL}) == len(manual.MANUAL)
 
 
-# What the configuration files, alert rules and messages of releases up to 0.3.0 refer to, relative to docs/.
-RELEASED_LINKS = [*(f"{name}.md" for name in "BACKUP COLOCATION CONTAINERS MONITORING RECOVERY UPGRADING".split()),
-                  *(f"MONITORING.md#bulkhead{alert}" for alert in """archivebehind archivefailing certificateexpiring checkpointfailing
-                    datadiverged degraded down memoryhigh outofmemory partitionsunavailable peerdown peerlagging processdied processdown
-                    processsaturated shardbusy slowcommands toomanyclients walfailing walstalled warning""".split())]
-
-
-def text_at(link):
-    """Returns the page or section that a link relative to docs/ leads to."""
-    name, _, anchor = link.partition("#")
-    text = (harness.TOP / "docs" / name).read_text("utf-8")
-    parts = manual.HEADING.split(text)
-    return dict(zip(map(manual.anchor, parts[1::2]), parts[2::2]))[anchor] if anchor else text
-
-
-@pytest.mark.parametrize("link", RELEASED_LINKS)
-def test_a_released_link_leads_to_its_text(link):
-    target = re.search(r"\]\((.*?)\)", text_at(link))[1]
-    assert harness.TOP / "docs" / target.partition("#")[0] in manual.MANUAL
-    assert re.split("[/#]", target)[-1] == link.split("#")[-1] and text_at(target).strip()
-
-
 def test_files_name_pages_that_exist():
-    """Only earlier releases may rely on a forwarding page."""
     pages = {str(page.relative_to(harness.TOP)) for page in manual.MANUAL} | {"docs/ARCHITECTURE.md"}
     known = pages | {page.name for page in manual.MANUAL}
     named = {(path.name, name) for folder in ("conf", "docs/man") for path in (harness.TOP / folder).rglob("*") if path.is_file()

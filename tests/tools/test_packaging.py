@@ -60,7 +60,7 @@ def test_the_package(build, tmp_path):
               env={**os.environ, "MAKEFLAGS": f"-- {programs} noinst_PROGRAMS= noinst_LIBRARIES="}).strip()
     with tarfile.open(fileobj=io.BytesIO(run("dpkg-deb", "--fsys-tarfile", deb))) as archive:
         names = [name.removeprefix("./usr/share/doc/bulkhead/") for name in archive.getnames()]
-    assert {"README.md", "docs/adr/README.md", "docs/MONITORING.md", "docs/operate/status-page.png",
+    assert {"README.md", "docs/adr/README.md", "CHANGELOG.md", "docs/operate/status-page.png",
             "conf/compose.yaml", "conf/prometheus-alerts.yml"} <= set(names)
     assert not strays_among(names)
 

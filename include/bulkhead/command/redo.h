@@ -10,9 +10,9 @@
 
 #include "bulkhead/command/exec.h"
 
-/* Appends what the request writes; of a transaction that is each command that does. Of *x only cmd,
- * db and the arguments are looked at. These may be a hostile proxy's, and change meanwhile: what no
- * worker would run is left out. Any process. */
+/* Appends the request if it is a write. Of *x only cmd, db and the arguments are looked at. These
+ * may be a hostile proxy's, and change meanwhile: what no worker would run is left out. Any
+ * process. */
 void redo_pack(const struct exec *x, struct buf *out);
 
 /* Runs them in the open transaction of the shard, which is one of `shards`; what they answer is

@@ -10,7 +10,7 @@
  * overlay lacks. The proxy passes them on in the next attempts.
  *
  * The coordinator opens the overlays' snapshot by having each shard run
- * `shard_search_cut -ID KEEPS_LARGE`, which earlier releases ignore.
+ * `shard_search_cut -ID KEEPS_LARGE`.
  */
 #ifndef BULKHEAD_COMMAND_SEARCH_PLACE_H
 #define BULKHEAD_COMMAND_SEARCH_PLACE_H

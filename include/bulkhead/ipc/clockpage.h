@@ -155,8 +155,6 @@ struct clockpage {
 	_Alignas(64) _Atomic uint32_t expects_primary;
 	_Atomic uint32_t is_resharding; /* clients are paused for the switch (ADR 126) */
 	_Atomic uint32_t cannot_search; /* an index is being built, or has failed */
-	/* The installed release reads only format 0 (ipc/version.h), so the WAL keeps to it. */
-	_Atomic uint32_t keeps_old_format;
 	/* Since when, by the monotonic clock, clients' writes are refused because no peer would get
 	 * them (ADR 53); 0: they are not. */
 	_Alignas(64) _Atomic uint64_t leaving_since_ms;

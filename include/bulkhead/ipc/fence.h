@@ -118,7 +118,7 @@ struct fence_words {
 	/* A robust futex that nobody waits on: the thread id of the last worker that has served
 	 * requests, or FUTEX_OWNER_DIED once it has ended. 0: unknown. */
 	_Atomic uint32_t life;
-	_Atomic uint64_t led; /* the last key whose home has set `life`; older releases do not */
+	_Atomic uint64_t led; /* the last key whose home has set `life` */
 	_Alignas(64) struct fence_commit {
 		_Atomic uint64_t key;
 		uint64_t shards; /* its participants; only read by its home */

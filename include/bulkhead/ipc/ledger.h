@@ -33,7 +33,6 @@ enum { LEDGER_STEP_BYTES = 256 << 10 };
 
 /* The supervisor's part, at a fixed offset of the clock page. */
 struct node_ledger {
-	_Atomic uint64_t sample; /* lags behind node_memory's under a supervisor without a ledger */
 	_Atomic uint64_t rest_bytes; /* of everything that is no holder */
 	/* Data that has no pages yet: that of recovering shards. */
 	_Atomic uint64_t promised_bytes;
@@ -66,9 +65,6 @@ void ledger_join(struct ledger *l, const struct clockpage *clock, unsigned holde
 /* Adds another holder. The view is right once it has all of them. */
 void ledger_watch(struct ledger *l, unsigned holder, const _Atomic uint64_t *booked);
 
-/* Returns false under a supervisor of an earlier release. Its total includes the caller, who
- * therefore books only its growth. */
-bool ledger_has_holders(const struct ledger *l);
 /* Returns the caller's memory at the last measurement. */
 uint64_t ledger_measured(const struct ledger *l);
 /* Returns what the rest of the node uses or has reserved. */

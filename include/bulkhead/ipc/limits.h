@@ -5,7 +5,7 @@
 /* One number for every layout in include/bulkhead/ipc and include/bulkhead/store. A role whose
  * number differs from the supervisor's is held, not restarted: `bulkheadctl version --abi` prints
  * it. */
-#define BH_ABI 22u
+#define BH_ABI 23u
 
 enum {
 	BH_SHARDS_MAX = 64, /* a set of shards fits one 64-bit mask */

@@ -1,6 +1,5 @@
 /* What a proxy tells the coordinator about a multi-shard member of a group. The hints take the
- * place of `slow_attempts`, which a member does not have. Older proxies leave it 0, and older
- * workers ignore it, whereas they would reject a new flag. */
+ * place of `slow_attempts`, which a member does not have. */
 #ifndef BULKHEAD_IPC_MEMBER_HINTS_H
 #define BULKHEAD_IPC_MEMBER_HINTS_H
 

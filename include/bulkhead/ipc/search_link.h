@@ -52,10 +52,8 @@ struct search_request_head {
 	uint16_t command, resp;
 };
 
-/* A '$' precedes a command whose overlay is not optional, so that earlier releases refuse it.
- *
- * The command may be followed by a byte with these bits, and then by *followers*: the payloads of
- * later searches, each as a section of crdt/wire.h. Earlier releases neither send nor read them. */
+/* The command may be followed by a byte with these bits, and then by *followers*: the payloads of
+ * later searches, each as a section of crdt/wire.h. */
 enum {
 	SEARCH_MAY_PAGE = 1,     /* a cursor need not show one moment, as it must in MULTI */
 	SEARCH_IS_EARLY = 2,     /* it precedes its transaction (command/search_place.h) */

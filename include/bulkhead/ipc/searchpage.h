@@ -18,9 +18,6 @@
 
 enum { SEARCHPAGE_NAME_BYTES = 64 };
 
-/* Bits of the byte that follows the process' HELLO. */
-enum { SEARCH_TAKES_PROXYPAGES = 1, SEARCH_SAVES_INDEXES = 2 };
-
 /* Why the process saves its indexes (ADR 200). */
 enum search_save {
 	SAVE_FOR_UPGRADE, /* STOP follows its answer, and ends the save */

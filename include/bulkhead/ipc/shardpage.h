@@ -197,8 +197,6 @@ struct log_words {
 	/* errno of another shard's log, without which this one cannot become final; ETIME if
 	 * there is none to tell; 0: all is well */
 	_Atomic uint32_t others_error;
-	/* [tx] Position + 1 of the last frame with an effect that data format 0 lacks; 0: none. */
-	_Atomic uint64_t newer_frame;
 	/* `end` and `last_key` as they were between two transactions: what is to be written. */
 	_Alignas(64) _Atomic uint64_t committed;
 	_Atomic uint64_t committed_key;

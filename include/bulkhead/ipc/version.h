@@ -9,10 +9,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* Rises when a release can leave something in the data directory that its predecessor cannot read
- * (ADR 155). 1: STRING_EDIT and ZSET_REMOVE_RANGE in the WAL, a merge in place, a held change of
- * the rule, and a torn replica. */
-enum { DATA_FORMAT = 1 };
+/* Rises when a release can leave something in the data directory that its predecessor cannot read.
+ * An upgrade to a release with a lower number is refused (ADR 155). */
+enum { DATA_FORMAT = 2 };
 
 /* For a helper program that gets an order of another ABI. A restart would lose the data of a cache,
  * and the node keeps its programs until an upgrade. */

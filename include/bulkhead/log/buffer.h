@@ -35,8 +35,7 @@ struct wal {
 	void (*wait)(struct wal *wal);
 	uint64_t unwritten_max; /* with more bytes in the buffer, the next frame waits */
 	bool notes_keys;        /* in the table of log/unsynced.h */
-	const _Atomic uint32_t *keeps_old_format; /* in the clock page; may be NULL */
-	const uint8_t *spill; /* the mapping of the spill file, if a successor can open that */
+	const uint8_t *spill;   /* the mapping of the spill file, if a successor can open that */
 };
 
 /* From now on each transaction of the shard that changes something leaves a frame. The shard has no

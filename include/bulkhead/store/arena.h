@@ -64,7 +64,7 @@ bool arena_has_room(const struct shard *sh, uint64_t bytes);
 bool arena_has_room_for_blocks(const struct shard *sh, uint64_t bytes, uint64_t pieces);
 bool arena_has_room_for_block(const struct shard *sh, uint64_t bytes);
 /* Changes the bytes that values own but will allocate only when they are written. In a
- * transaction. The sum stops at 0, because an arena of an earlier release has not counted them. */
+ * transaction. */
 void arena_count_unwritten(struct shard *sh, int64_t bytes);
 uint64_t arena_unwritten_bytes(const struct shard *sh);
 /* 8-byte aligned block of at least `bytes` (1 … ARENA_BLOCK_MAX), contents undefined. In a

@@ -5,7 +5,6 @@
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/command/run.h"
-#include "bulkhead/command/transaction.h"
 #include "bulkhead/store/tx.h"
 
 /* ---- packing ---- */
@@ -27,36 +26,15 @@ static bool can_redo(const struct command *cmd, uint32_t db, uint32_t argc)
 	       cmd->id != COMMAND_shard_exec && db < BH_DBS && command_arity_ok(cmd, argc);
 }
 
-static void pack_one(const struct command *cmd, uint32_t db, uint32_t argc, const struct arg *argv,
-		     struct buf *out)
-{
-	if (!can_redo(cmd, db, argc))
-		return;
-	put_word(out, db);
-	put_word(out, argc);
-	put_bytes(out, cmd->name, (uint32_t)strlen(cmd->name));
-	for (uint32_t i = 0; i < argc; i++)
-		put_bytes(out, argv[i].ptr, argv[i].len);
-}
-
 void redo_pack(const struct exec *x, struct buf *out)
 {
-	struct transaction_head h;
-	if (x->cmd->id != COMMAND_shard_exec) {
-		pack_one(x->cmd, x->db, x->argc, x->argv, out);
+	if (!can_redo(x->cmd, x->db, x->argc))
 		return;
-	}
-	/* A part of an EXEC is from a proxy of an earlier release, whose ring outlives an
-	 * upgrade. */
-	if (!transaction_read_head(x, &h))
-		return;
-	for (uint32_t i = 0, at = TRANSACTION_ARGS; i < h.count; i++) {
-		struct transaction_entry e = transaction_entry_at(x, i);
-		if (e.command >= COMMAND__COUNT || e.argc > x->argc - at)
-			return;
-		pack_one(&command_table[e.command], e.db, e.argc, &x->argv[at], out);
-		at += e.argc;
-	}
+	put_word(out, x->db);
+	put_word(out, x->argc);
+	put_bytes(out, x->cmd->name, (uint32_t)strlen(x->cmd->name));
+	for (uint32_t i = 0; i < x->argc; i++)
+		put_bytes(out, x->argv[i].ptr, x->argv[i].len);
 }
 
 /* ---- running ---- */

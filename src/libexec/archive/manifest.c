@@ -12,10 +12,10 @@
 
 #define FIRST_WORD "bulkhead-archive"
 #define LAST_WORD "end "
-enum { CRC_DIGITS = 8, VERSION_PLAIN = 1, VERSION_COMPRESSED, VERSION_COLOCATED };
+enum { CRC_DIGITS = 8, VERSION = 3 };
 
 /* Volatile, so that a test can lower it in a copy of the program. */
-static const volatile uint32_t manifest_version_max = VERSION_COLOCATED;
+static const volatile uint32_t manifest_version_max = VERSION;
 
 /* ---- memory --------------------------------------------------------------------------------- */
 
@@ -287,29 +287,11 @@ static void write_history(const struct history *h, struct buf *out)
 	}
 }
 
-/* The oldest that fits, so that earlier releases can use an archive without compression. */
-static int version_of(const struct manifest *m)
-{
-	bool is_compressed = false;
-
-	for (size_t i = 0; i < m->histories; i++) {
-		const struct history *h = &m->history[i];
-
-		if (h->colocate[0] != '\0')
-			return VERSION_COLOCATED;
-		for (size_t j = 0; j < h->logs; j++)
-			is_compressed |= session_is_compressed(h->log[j].session);
-		for (size_t j = 0; j < h->checkpoints; j++)
-			is_compressed |= session_is_compressed(h->checkpoint[j].session);
-	}
-	return is_compressed ? VERSION_COMPRESSED : VERSION_PLAIN;
-}
-
 void manifest_write(const struct manifest *m, struct buf *out)
 {
 	size_t begin = out->len;
 
-	buf_printf(out, FIRST_WORD " %d\n", version_of(m));
+	buf_printf(out, FIRST_WORD " %d\n", VERSION);
 	for (size_t i = 0; i < m->histories; i++)
 		write_history(&m->history[i], out);
 	buf_printf(out, LAST_WORD "%08" PRIx32 "\n",

@@ -511,8 +511,6 @@ static void encode(struct buf *out, const struct client *c, const struct command
 	buf_append(out, &head, sizeof(head));
 	buf_append(out, c->user->selectors.data, head.selectors_len);
 	const struct search_overlay *overlay = transaction_overlay(c);
-	if (overlay && !overlay->is_optional)
-		buf_append_str(out, "$");
 	request_text_write(out, argc, argv);
 	uint8_t bits = c->answering ? 0 : c->transaction ? SEARCH_IS_EARLY : SEARCH_MAY_PAGE;
 	bits |= overlay ? SEARCH_HAS_OVERLAY : 0;

@@ -37,7 +37,7 @@ struct node {
 struct packed {
 	uint64_t id, time_us, usec;
 	uint32_t peer_len, name_len, line_len;
-	uint32_t max_len; /* 0 from a proxy of an earlier release */
+	uint32_t max_len;
 };
 
 /* An entry in the answer to SLOWLOG LEN. */
@@ -247,7 +247,7 @@ static void unpack(const struct buf *b)
 		struct slow_entry e = { .id = head.id,
 					.time_us = head.time_us,
 					.usec = head.usec,
-					.max_len = head.max_len ? head.max_len : UINT32_MAX,
+					.max_len = head.max_len,
 					.peer = (const char *)p,
 					.name = (const char *)p + head.peer_len,
 					.line = p + head.peer_len + head.name_len,

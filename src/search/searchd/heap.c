@@ -51,7 +51,7 @@ uint64_t heap_unused_bytes(void)
 static void measure(void)
 {
 	heap.base_bytes = heap_bytes();
-	heap.measured_bytes = ledger_has_holders(&heap.ledger) ? resident_bytes() : 0;
+	heap.measured_bytes = resident_bytes();
 }
 
 /* Returns the process' memory once all reservations are used. */

@@ -32,8 +32,6 @@ static bool read_trailer(struct job *job, struct arg rest)
 
 static bool read_arguments(struct job *job, struct arg rest)
 {
-	if (rest.len > 0 && rest.ptr[0] == '$')
-		rest = (struct arg){ rest.ptr + 1, rest.len - 1 };
 	if (!resp_take_length(&rest, '*', &job->argc) || !command_arity_ok(job->cmd, job->argc))
 		return false;
 	job->argv = mem_calloc(job->argc, sizeof(*job->argv));

@@ -130,8 +130,7 @@ int main(int argc, char **argv, char **envp)
 	proctitle_set("bulkhead-search");
 	signal(SIGPIPE, SIG_IGN);
 	signal(SIGTERM, on_terminate);
-	control_greet(PROCFD_CONTROL, ROLE_SEARCH, 0, searchd.generation,
-		      &(uint8_t){ SEARCH_TAKES_PROXYPAGES | SEARCH_SAVES_INDEXES }, 1);
+	control_greet(PROCFD_CONTROL, ROLE_SEARCH, 0, searchd.generation, NULL, 0);
 	while (!searchd.is_going && !searchd.is_stopping)
 		attach_read_control();
 	if (searchd.is_going) {

@@ -50,7 +50,6 @@ enum {
 	ARENA_GRAIN = 8, /* alignment */
 	ARENA_BLOCK_MIN = 16,
 	ARENA_CLASSES = 65,
-	ARENA_STEPPED_CLASSES = 63, /* up to 8 KiB; an earlier release's arena has no others */
 	ARENA_BITMAP_WORDS = ARENA_CHUNK_BYTES / ARENA_BLOCK_MIN / 64,
 	ARENA_BINS = 96,
 };
@@ -106,13 +105,12 @@ struct arena_heap {
 	struct arena pub;
 	uint64_t unwritten_bytes; /* [tx] */
 	_Alignas(64) struct arena_hot hot;
-	uint32_t chunk_count;     /* of the whole segment */
-	uint32_t table_chunks;    /* header and tables */
-	uint64_t bitmap_offset;   /* of the bitmap table in the segment */
-	uint64_t resident_offset; /* of the residency table */
-	struct chunk_list partial[ARENA_STEPPED_CLASSES];
+	uint32_t chunk_count;                     /* of the whole segment */
+	uint32_t table_chunks;                    /* header and tables */
+	uint64_t bitmap_offset;                   /* of the bitmap table in the segment */
+	uint64_t resident_offset;                 /* of the residency table */
+	struct chunk_list partial[ARENA_CLASSES]; /* chunks with a free block */
 	struct chunk_bins warm, cold;
-	struct chunk_list more_partial[ARENA_CLASSES - ARENA_STEPPED_CLASSES];
 };
 #define ARENA_CHUNK_TABLE_OFFSET 4096u
 _Static_assert(sizeof(struct arena_heap) <= ARENA_CHUNK_TABLE_OFFSET, "header area");
@@ -138,14 +136,6 @@ static inline unsigned class_for(size_t bytes)
 static inline struct arena_heap *heap_of(const struct shard *sh)
 {
 	return (struct arena_heap *)sh->arena;
-}
-
-/* Returns the list of the class's chunks that have a free block. */
-static inline struct chunk_list *partial_of(struct arena_heap *h, unsigned class)
-{
-	if (__builtin_expect(class < ARENA_STEPPED_CLASSES, 1))
-		return &h->partial[class];
-	return &h->more_partial[class - ARENA_STEPPED_CLASSES];
 }
 
 static inline struct chunk *chunk_at(struct arena_heap *h, uint32_t index)

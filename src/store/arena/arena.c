@@ -274,9 +274,9 @@ uint64_t arena_slack_bytes(const struct shard *sh)
 void arena_count_unwritten(struct shard *sh, int64_t bytes)
 {
 	struct arena_heap *h = heap_of(sh);
-	const int64_t sum = (int64_t)h->unwritten_bytes + bytes;
 	tx_touch_quiet(sh, &h->unwritten_bytes, sizeof(h->unwritten_bytes));
-	h->unwritten_bytes = sum > 0 ? (uint64_t)sum : 0;
+	h->unwritten_bytes += (uint64_t)bytes;
+	BH_ASSERT((int64_t)h->unwritten_bytes >= 0);
 }
 
 uint64_t arena_unwritten_bytes(const struct shard *sh)

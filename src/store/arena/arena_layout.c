@@ -48,14 +48,12 @@ const uint8_t arena_class_of[ARENA_SMALL_MAX / ARENA_GRAIN + 1] = {
 
 uint64_t arena_layout_hash(void)
 {
-	/* FNV-1a over every number that a pointer into an old arena depends on. The classes above
-	 * 8 KiB are left out, because an arena that lacks them is valid as it is (ADR 208). */
+	/* FNV-1a over every number that a pointer into an old arena depends on. */
 	static const uint64_t facts[] = {
 		BH_ABI,
 		TYPE__COUNT, /* sizes the hidden databases and the conflict counters */
 		ARENA_CHUNK_BYTES,
-		PART(8),
-		ARENA_STEPPED_CLASSES,
+		ARENA_CLASSES,
 		ARENA_BINS,
 		ARENA_REDZONE,
 		ARENA_CHUNK_TABLE_OFFSET,
@@ -81,7 +79,7 @@ uint64_t arena_layout_hash(void)
 	for (size_t i = 0; i < sizeof(facts); i++)
 		hash = (hash ^ p[i]) * 0x100000001b3ull;
 	p = (const uint8_t *)arena_class;
-	for (size_t i = 0; i < ARENA_STEPPED_CLASSES * sizeof(*arena_class); i++)
+	for (size_t i = 0; i < sizeof(arena_class); i++)
 		hash = (hash ^ p[i]) * 0x100000001b3ull;
 	return hash;
 }

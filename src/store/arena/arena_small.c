@@ -22,7 +22,7 @@ enum { SPARSE_SHARE = 16 }; /* a chunk is sparse if 1/n of its blocks are free *
 static void list_append(struct shard *sh, unsigned class, uint32_t index)
 {
 	struct arena_heap *h = heap_of(sh);
-	struct chunk_list *list = partial_of(h, class);
+	struct chunk_list *list = &h->partial[class];
 	struct chunk *c = chunk_at(h, index);
 	touch_links(sh, c);
 	c->epoch = (uint16_t)h->hot.epoch;
@@ -41,7 +41,7 @@ static void list_append(struct shard *sh, unsigned class, uint32_t index)
 static void list_remove(struct shard *sh, unsigned class, uint32_t index)
 {
 	struct arena_heap *h = heap_of(sh);
-	struct chunk_list *list = partial_of(h, class);
+	struct chunk_list *list = &h->partial[class];
 	struct chunk *c = chunk_at(h, index);
 	if (c->prev == 0 || c->next == 0)
 		tx_touch(sh, list, sizeof(*list));
@@ -96,7 +96,7 @@ void *small_alloc(struct shard *sh, unsigned class)
 {
 	const struct size_class *k = &arena_class[class];
 	struct arena_heap *h = heap_of(sh);
-	uint32_t index = partial_of(h, class)->head;
+	uint32_t index = h->partial[class].head;
 	if (__builtin_expect(index == 0, 0))
 		index = take_chunk(sh, class);
 	struct chunk *c = chunk_at(h, index);
@@ -133,7 +133,7 @@ bool arena_should_move(const struct shard *sh, const void *block, bool is_thorou
 	uint32_t index = chunk_of(h, block);
 	BH_ASSERT(index != UINT32_MAX);
 	const struct chunk *c = chunk_at(h, index);
-	if (c->kind != CHUNK_SMALL || partial_of(h, c->class)->head == index ||
+	if (c->kind != CHUNK_SMALL || h->partial[c->class].head == index ||
 	    c->epoch == (uint16_t)h->hot.epoch)
 		return false;
 	const struct size_class *k = &arena_class[c->class];
@@ -171,7 +171,7 @@ void small_give_empty(struct shard *sh)
 {
 	struct arena_heap *h = heap_of(sh);
 	for (unsigned i = 0; i < ARENA_CLASSES; i++) {
-		uint32_t head = partial_of(h, i)->head;
+		uint32_t head = h->partial[i].head;
 		if (head != 0 && chunk_at(h, head)->used_words == 0)
 			give_chunk(sh, head);
 	}
@@ -205,7 +205,7 @@ void small_release(struct shard *sh, uint32_t index, void *block)
 	if (*bits == 0) {
 		tx_touch(sh, &c->used_words, sizeof(c->used_words));
 		c->used_words &= ~(1ull << word);
-		if (c->used_words == 0 && partial_of(h, c->class)->head != index)
+		if (c->used_words == 0 && h->partial[c->class].head != index)
 			give_chunk(sh, index);
 	}
 }

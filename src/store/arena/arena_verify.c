@@ -44,7 +44,7 @@ static bool check_small(struct verification *v, uint32_t index)
 		return fail(v, "summary of a chunk's bitmap is wrong");
 	if (*resident_of(v->h, index) != ARENA_CHUNK_PAGES)
 		return fail(v, "chunk of small blocks not counted as resident");
-	if (live == 0 && partial_of(v->h, c->class)->head != index)
+	if (live == 0 && v->h->partial[c->class].head != index)
 		return fail(v, "empty chunk of small blocks kept");
 	v->small_chunks++;
 	v->slack += ARENA_CHUNK_BYTES % k->bytes;
@@ -160,15 +160,14 @@ static bool check_partial(struct verification *v)
 	for (unsigned class = 0; class < ARENA_CLASSES; class ++) {
 		uint64_t count = 0;
 		uint32_t prev = 0;
-		for (uint32_t i = partial_of(v->h, class)->head; i != 0;
-		     i = chunk_at(v->h, i)->next) {
+		for (uint32_t i = v->h->partial[class].head; i != 0; i = chunk_at(v->h, i)->next) {
 			const struct chunk *c = chunk_at(v->h, i < v->h->hot.end ? i : 0);
 			if (c->kind != CHUNK_SMALL || c->class != class || c->prev != prev ||
 			    c->full_words == ~0ull || ++count > v->partial[class])
 				return fail(v, "list of a size class is broken");
 			prev = i;
 		}
-		if (count != v->partial[class] || partial_of(v->h, class)->tail != prev)
+		if (count != v->partial[class] || v->h->partial[class].tail != prev)
 			return fail(v, "list of a size class is incomplete");
 	}
 	return true;

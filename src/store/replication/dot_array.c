@@ -10,9 +10,6 @@
  *
  * Invariant: the base of several dots never changes and records never narrow, so an array is
  * rewritten at most nine times.
- *
- * The arena of an earlier release has plain arrays of u64, in which the first dot's top bit is
- * clear. They are read as they are, and converted by their first change.
  */
 #include "replication/dot_array.h"
 
@@ -22,14 +19,13 @@
 #include "bulkhead/store/tx.h"
 #include "bulkhead/store/vector.h"
 
-struct dot_array {
-	uint8_t base_low[7];
-	uint8_t shape; /* the bytes of a record, and these flags */
-	uint8_t base_high;
+struct __attribute__((packed)) dot_array {
+	uint64_t base;
+	uint8_t shape; /* the bytes of a record, and a flag */
 	uint8_t records[];
 };
 
-enum { SHAPE_WIDTH = 15, SHAPE_ONE_NODE = 16, SHAPE_CODED = 128, NODE_BITS = 12 };
+enum { SHAPE_WIDTH = 15, SHAPE_ONE_NODE = 16, NODE_BITS = 12 };
 _Static_assert(NODE_ID_MAX == (1 << NODE_BITS) - 1, "the low bits of a dot");
 _Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "a record is the top of a word");
 
@@ -40,11 +36,6 @@ static uint64_t load_word(const void *at)
 	return word;
 }
 
-static bool is_plain(const struct dot_array *a)
-{
-	return (a->shape & SHAPE_CODED) == 0;
-}
-
 static unsigned width_of(const struct dot_array *a)
 {
 	return a->shape & SHAPE_WIDTH;
@@ -53,17 +44,6 @@ static unsigned width_of(const struct dot_array *a)
 static unsigned shift_of(const struct dot_array *a)
 {
 	return a->shape & SHAPE_ONE_NODE ? NODE_BITS : 0;
-}
-
-static uint64_t base_of(const struct dot_array *a)
-{
-	return (load_word(a) & UINT64_MAX >> 8) | (uint64_t)a->base_high << 56;
-}
-
-static void put_base(struct dot_array *a, uint64_t base)
-{
-	memcpy(a->base_low, &base, sizeof(a->base_low));
-	a->base_high = (uint8_t)(base >> 56);
 }
 
 /* Returns the bits in which a dot may differ from the base. */
@@ -84,23 +64,19 @@ static void put_record(struct dot_array *a, uint64_t index, uint64_t dot)
 	const unsigned others = 64 - 8 * width_of(a);
 	uint8_t *at = word_of(a, index);
 	const uint64_t word = (load_word(at) & ~(UINT64_MAX << others)) |
-			      (dot ^ base_of(a)) >> shift_of(a) << others;
+			      (dot ^ a->base) >> shift_of(a) << others;
 	memcpy(at, &word, sizeof(word));
 }
 
 uint64_t dot_array_get(const struct dot_array *a, uint64_t index)
 {
-	if (is_plain(a))
-		return load_word((const uint8_t *)a + index * DOT_BYTES);
 	if (width_of(a) == 0)
-		return base_of(a);
-	return base_of(a) ^ load_word(word_of(a, index)) >> (64 - 8 * width_of(a)) << shift_of(a);
+		return a->base;
+	return a->base ^ load_word(word_of(a, index)) >> (64 - 8 * width_of(a)) << shift_of(a);
 }
 
 bool dot_array_verify(const struct dot_array *a, uint64_t count, uint64_t usable)
 {
-	if (is_plain(a))
-		return count * DOT_BYTES <= usable;
 	return width_of(a) <= DOT_BYTES && sizeof(*a) + count * width_of(a) <= usable;
 }
 
@@ -111,8 +87,8 @@ static struct dot_array *create(struct shard *sh, uint64_t base, uint64_t bits, 
 	const uint64_t record = has_one_node ? bits >> NODE_BITS : bits;
 	const unsigned width = record != 0 ? 8 - (unsigned)__builtin_clzll(record) / 8 : 0;
 	struct dot_array *a = arena_alloc(sh, sizeof(*a) + count * width);
-	a->shape = (uint8_t)(SHAPE_CODED | (has_one_node ? SHAPE_ONE_NODE : 0) | width);
-	put_base(a, base);
+	a->shape = (uint8_t)((has_one_node ? SHAPE_ONE_NODE : 0) | width);
+	a->base = base;
 	return a;
 }
 
@@ -143,27 +119,20 @@ void dot_array_free(struct shard *sh, struct dot_array *a)
 void dot_array_fill(struct shard *sh, struct dot_array *a, uint64_t dot)
 {
 	tx_touch(sh, a, sizeof(*a));
-	put_base(a, dot);
+	a->base = dot;
 }
 
-static struct dot_array *replace(struct shard *sh, struct dot_array **place, struct dot_array *a)
+static void replace(struct shard *sh, struct dot_array **place, struct dot_array *a)
 {
 	arena_free(sh, *place);
-	return *place = a;
-}
-
-static struct dot_array *open_array(struct shard *sh, struct dot_array **place, uint64_t count)
-{
-	if (__builtin_expect(is_plain(*place), 0))
-		return replace(sh, place, dot_array_create_from(sh, *place, count));
-	return *place;
+	*place = a;
 }
 
 void dot_array_set(struct shard *sh, struct dot_array **place, uint64_t count, uint64_t index,
 		   uint64_t dot)
 {
-	struct dot_array *a = open_array(sh, place, count);
-	const uint64_t bits = free_bits(a) | (dot ^ base_of(a));
+	struct dot_array *a = *place;
+	const uint64_t bits = free_bits(a) | (dot ^ a->base);
 	if (bits == 0)
 		return;
 	if (bits == free_bits(a)) {
@@ -172,10 +141,10 @@ void dot_array_set(struct shard *sh, struct dot_array **place, uint64_t count, u
 	} else if (count == 1 && width_of(a) == 0) {
 		dot_array_fill(sh, a, dot);
 	} else {
-		struct dot_array *wider = create(sh, base_of(a), bits, count);
+		struct dot_array *wider = create(sh, a->base, bits, count);
 		for (uint64_t i = 0; width_of(wider) > 0 && i < count; i++)
 			put_record(wider, i, i == index ? dot : dot_array_get(a, i));
-		(void)replace(sh, place, wider);
+		replace(sh, place, wider);
 	}
 }
 
@@ -183,7 +152,7 @@ void dot_array_set(struct shard *sh, struct dot_array **place, uint64_t count, u
 static void splice(struct shard *sh, struct dot_array **place, uint64_t count, uint64_t index,
 		   uint64_t cut, uint64_t add)
 {
-	struct dot_array *old = open_array(sh, place, count);
+	struct dot_array *old = *place;
 	const uint64_t width = width_of(old), tail = (count - index - cut) * width;
 	if (width == 0)
 		return;
@@ -194,7 +163,7 @@ static void splice(struct shard *sh, struct dot_array **place, uint64_t count, u
 		struct dot_array *a = arena_alloc(sh, bytes);
 		memcpy(a, old, sizeof(*old) + index * width);
 		memcpy(a->records + (index + add) * width, from, tail);
-		(void)replace(sh, place, a);
+		replace(sh, place, a);
 	} else if (tail > 0) {
 		/* Always the same range, so that a large transaction saves it only once. */
 		tx_touch(sh, old, usable);

@@ -74,10 +74,6 @@ void handshake_hello(struct slot *slot, const struct control_message *msg)
 		slot_event(slot, SLOT_BAD_HELLO);
 		return;
 	}
-	if (slot->role == ROLE_SEARCH)
-		slot->search_features = control_payload(msg, sizeof(*hello) + 1)
-						? (uint8_t)msg->payload[sizeof(*hello)]
-						: 0;
 	slot_event(slot, SLOT_HELLO);
 }
 

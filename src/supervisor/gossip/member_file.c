@@ -242,11 +242,6 @@ void member_file_publish(struct supervisor *sup)
 		*since_ms = members.table.is_read_only ? clock_mono_ms() : 0;
 }
 
-bool member_file_is_torn(void)
-{
-	return !partset_is_empty(&members.table.torn);
-}
-
 static bool is_member_with_peers(void)
 {
 	const struct member_table *t = &members.table;

@@ -50,9 +50,6 @@ void member_file_retry(void);
 /* Returns true if other members may hold partitions that this node does not. */
 bool member_file_may_lack_partitions(void);
 
-/* Returns true if the node may have a part of a transaction without the others (ADR 191). */
-bool member_file_is_torn(void);
-
 /* Forgets a recorded change of the placement rule unless the files have that rule: its rewrite has
  * failed, or the data was removed. `stored` is NULL without files. */
 void member_file_review_rule_change(const struct supervisor *sup, const char *stored);

@@ -49,7 +49,7 @@ struct crash_log {
 		struct crash crash;
 	} ring[CRASHES_MAX];
 	struct quarantined quarantine[QUARANTINE_MAX];
-	struct shard_loss last_loss[LOSS_KINDS]; /* all 0 in the segment of an earlier release */
+	struct shard_loss last_loss[LOSS_KINDS];
 };
 _Static_assert(sizeof(struct crash_log) <= CRASHLOG_BYTES, "fits its segment");
 

@@ -82,7 +82,7 @@ void saved_indexes_ask(struct supervisor *sup, enum search_save reason)
 {
 	struct slot *search = &sup->search;
 
-	if (search->policy.state != SLOT_UP || !(search->search_features & SEARCH_SAVES_INDEXES))
+	if (search->policy.state != SLOT_UP)
 		return;
 	saved_indexes_pass_on(NULL);
 	file = take_new_file(&sup->settings);
@@ -114,7 +114,7 @@ void saved_indexes_pass_on(struct slot *search)
 	awaited_until_ms = 0;
 	if (file < 0)
 		return;
-	if (search && (search->search_features & SEARCH_SAVES_INDEXES))
+	if (search)
 		channel_send(&search->channel, CONTROL_SEARCH_FILE, NULL, 0, file);
 	disk_release(DISK_BULK, file);
 	file = -1;

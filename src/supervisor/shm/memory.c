@@ -306,7 +306,6 @@ static void publish_ledger(struct clockpage *page, const struct figures *f, uint
 	}
 	ledger->rest_bytes = used;
 	ledger->promised_bytes = f->promised;
-	ledger->sample = page->memory.sample + 1;
 }
 
 /* Returns what is left below `percent` for arenas and indexes, once transient memory is gone. */

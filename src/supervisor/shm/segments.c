@@ -290,7 +290,6 @@ void segments_open(struct supervisor *sup, bool (*keeps_link)(const struct slot 
 	must_have(sup, sup->is_adopted, "clock", 0, 0, CLOCKPAGE_BYTES, &seg->clock,
 		  &seg->clock_ro);
 	seg->clock_map = must_map(seg->clock, CLOCKPAGE_BYTES, true, "clock page");
-	seg->clock_map->keeps_old_format = false;
 	have_crash_log(sup);
 	for (uint32_t i = 0; i < sup->shards; i++)
 		have_shard(sup, i);
@@ -492,8 +491,7 @@ void segments_send_search(struct slot *search)
 	struct channel *to = &search->channel;
 
 	send_common(search);
-	if (search->search_features & SEARCH_TAKES_PROXYPAGES)
-		send_proxypages(search);
+	send_proxypages(search);
 	segments_send(to, SEGMENT_SEARCHPAGE, 0, SEARCHPAGE_BYTES, true, seg->search);
 	for (uint32_t i = 0; i < search->sup->shards; i++) {
 		segments_send(to, SEGMENT_ARENA, i, seg->arena_bytes, false,

@@ -10,7 +10,6 @@
 #include <unistd.h>
 
 #include "bulkhead/base/cluster_mode.h"
-#include "bulkhead/base/colocate.h"
 #include "bulkhead/base/logfile.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
@@ -18,17 +17,14 @@
 #include "bulkhead/ipc/searchpage.h"
 #include "bulkhead/ipc/version.h"
 #include "bulkhead/store/arena.h"
-#include "bulkhead/store/gate.h"
 
-#include "admin/shard_figures.h"
 #include "config/resolve.h"
-#include "gossip/member_file.h"
 #include "listeners.h"
 #include "process/probe.h"
 #include "process/spawn.h"
 #include "superseded.h"
 
-#define KEEPS_RULE "keeps colocate\n" /* in the report: the programs read bulkhead.colocate */
+#define KEEPS_RULE "keeps colocate\n" /* release 0.4.0 requires it in the report */
 
 static bool is_reported(enum settings_id id)
 {
@@ -132,80 +128,12 @@ static void compare(const struct supervisor *sup, const char *name, const char *
 		buf_printf(errors, "%s would change from '%s' to '%s'\n", name, running, value);
 }
 
-static bool reads_rule(const struct supervisor *sup, const char *report)
+bool upgrade_check_reads_data(const char *report)
 {
-	return strcmp(sup->settings.colocate, COLOCATE_NONE) == 0 ||
-	       !strstr(report, "\nsetting ") || strstr(report, "\nsetting colocate ");
-}
-
-/* Returns true if the other programs would change back to the configured rule. */
-static bool undoes_rule(const struct supervisor *sup, const char *report)
-{
-	static const char prefix[] = "\nsetting colocate ";
+	static const char prefix[] = "\nformat ";
 	const char *line = strstr(report, prefix);
-	char value[SETTINGS_VALUE_MAX];
 
-	if (!line || strstr(report, "\n" KEEPS_RULE))
-		return false;
-	line += strlen(prefix);
-	snprintf(value, sizeof(value), "%.*s", (int)strcspn(line, "\n"), line);
-	return superseded_has(SETTING_ID_colocate, value) &&
-	       strcmp(value, sup->settings.colocate) != 0;
-}
-
-static struct unreadable find_newer_in_shard(const struct supervisor *sup, uint32_t shard)
-{
-	const struct shardpage *page = shard_figures_page(sup, shard);
-
-	if (gate_has(page, GATE_HOLDING | GATE_MERGING))
-		return (struct unreadable){ "a partition that is being merged from disk",
-					    "Repeat the command when health is ok.\n" };
-	if (sup->settings.appendonly && page->log.newer_frame > page->checkpoint.cut)
-		return (struct unreadable){
-			"the WAL records of PFADD, PFMERGE or a large removal from a sorted set, "
-			"or those of a large element in a state sync",
-			"New writes now avoid these records. Run bulkheadctl checkpoint, and then "
-			"repeat the command.\n"
-		};
-	return (struct unreadable){ 0 };
-}
-
-struct unreadable upgrade_check_data(const struct supervisor *sup, const char *report)
-{
-	struct clockpage *clock = sup->segments.clock_map;
-	struct unreadable found = { 0 };
-
-	if (!reads_rule(sup, report))
-		return (struct unreadable){
-			"data with a colocate rule",
-			"Reinstall the running release, restart it with colocate = none, and then "
-			"remove that setting.\n"
-		};
-	if (undoes_rule(sup, report))
-		return (struct unreadable){
-			"the record of an online change of colocate",
-			"Set colocate in the configuration to the rule in use, and then "
-			"repeat the command.\n"
-		};
-	clock->keeps_old_format = !strstr(report, "\nformat "); /* log/buffer.c has the ordering */
-	if (!clock->keeps_old_format)
-		return found;
-	if (clock->follower.is_partial)
-		return (struct unreadable){
-			"the data of an incomplete full sync",
-			"Let the sync complete, or accept the data with REPLICAOF NO ONE.\n"
-		};
-	if (clock->is_changing_rule)
-		return (struct unreadable){ "the state of an unfinished change of colocate",
-					    "Complete the change on all members first.\n" };
-	if (member_file_is_torn())
-		return (struct unreadable){
-			"the state of a replica that lacks a part of a transaction",
-			"Repeat the command when the node has caught up.\n"
-		};
-	for (uint32_t i = 0; i < sup->shards && !found.what; i++)
-		found = find_newer_in_shard(sup, i);
-	return found;
+	return line && strtoul(line + strlen(prefix), NULL, 10) >= DATA_FORMAT;
 }
 
 void upgrade_check_settings(const struct supervisor *sup, const char *report,

@@ -5,7 +5,7 @@
  *
  *   bulkheadd 1.2.0, abi 18, layout 0123456789abcdef
  *   setting shards auto                                 one for each setting that needs a restart
- *   format 1                                            DATA_FORMAT; without the line, 0
+ *   format 2                                            DATA_FORMAT
  */
 #ifndef BULKHEAD_SUPERVISOR_UPGRADE_CHECK_H
 #define BULKHEAD_SUPERVISOR_UPGRADE_CHECK_H
@@ -30,13 +30,7 @@ _Noreturn void upgrade_check_finish(struct supervisor *sup);
 void upgrade_check_settings(const struct supervisor *sup, const char *report,
 			    enum upgrade_scope scope, struct buf *errors);
 
-struct unreadable {
-	const char *what; /* NULL: nothing */
-	const char *advice;
-};
-
-/* Running supervisor: returns a part of the data that the report's release cannot read. From then
- * on, the workers write no WAL record that this release lacks. */
-struct unreadable upgrade_check_data(const struct supervisor *sup, const char *report);
+/* Running supervisor: returns false if the report's release has an older data format. */
+bool upgrade_check_reads_data(const char *report);
 
 #endif

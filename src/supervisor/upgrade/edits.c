@@ -1,5 +1,5 @@
-/* The successor may be an earlier release, and it does not know the files as they were before. So
- * this process reads them, and runs the resolver as the successor's start will. */
+/* The successor does not know the files as they were before. So this process reads them, and runs
+ * the resolver as the successor's start will. */
 #include "upgrade/edits.h"
 
 #include <string.h>

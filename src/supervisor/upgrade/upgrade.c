@@ -409,19 +409,6 @@ static bool accept_connections(struct admin_client *client)
 }
 
 /* Returns false after refusing. */
-static bool accept_data(struct admin_client *client, const char *report)
-{
-	const struct unreadable found = upgrade_check_data(client->sup, report);
-	char why[256];
-
-	if (!found.what)
-		return true;
-	snprintf(why, sizeof(why), "the installed release cannot read %s", found.what);
-	operation_refuse(client, 1, why, found.advice);
-	return false;
-}
-
-/* Returns false after refusing. */
 static bool accept_report(struct admin_client *client, const char *report)
 {
 	static const char steps[] =
@@ -499,7 +486,11 @@ static void on_checked(struct supervisor *sup, uint64_t client_id, const char *e
 		return;
 	if (error)
 		operation_refuse(client, 1, error, report);
-	else if (accept_data(client, report) && accept_report(client, report))
+	else if (!upgrade_check_reads_data(report))
+		operation_refuse(client, 1, "the installed release is too old to read this data",
+				 "To go back, run bulkheadctl export FILE, and import that file "
+				 "into a new node.\n");
+	else if (accept_report(client, report))
 		operation_passed(client);
 }
 

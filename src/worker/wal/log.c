@@ -365,12 +365,10 @@ static void forget_log(struct shardpage *page)
 
 void log_attach(struct worker *w)
 {
-	if (!w->log) {
+	if (!w->log)
 		forget_log(w->page);
-	} else if (!w->shard.journal.wal) {
+	else if (!w->shard.journal.wal)
 		wal_attach(&w->log->wal, &w->shard, wait_for_writer);
-		w->log->wal.keeps_old_format = &w->clock->keeps_old_format;
-	}
 	maintain_unsynced(w);
 }
 

@@ -11,7 +11,7 @@
 /* ---- intset.c ---- */
 
 /* Integers in ascending order, each as its signed distance from a base (ADR 208). Without a base
- * and with a width of 2, 4 or 8 it is plain: the form of images, and of an earlier release. */
+ * and with a width of 2, 4 or 8 it is plain, which is the form of images. */
 struct intset {
 	uint32_t count;
 	uint8_t width;      /* of a distance: 1 to 8 */
