@@ -166,7 +166,6 @@ EXTRA_DIST += \
 	docs/adr/0193-a-peer-saves-a-definition-before-it-is-given-up.md \
 	docs/adr/0196-a-revocation-holds-against-concurrent-changes.md \
 	docs/adr/0197-a-late-node-saves-its-keys-in-doubt.md \
-	docs/adr/0199-only-an-upgraded-member-restores-access.md \
 	docs/adr/0200-the-search-process-saves-its-indexes.md \
 	docs/adr/0201-old-fields-answer-during-alter.md \
 	docs/adr/0202-a-cursor-makes-its-pages-when-they-are-read.md \

@@ -43,8 +43,6 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/config/config_files.h \
 	src/supervisor/config/config_report.c \
 	src/supervisor/config/config_report.h \
-	src/supervisor/config/deleted_users.c \
-	src/supervisor/config/deleted_users.h \
 	src/supervisor/config/dropped_edits.c \
 	src/supervisor/config/dropped_edits.h \
 	src/supervisor/config/options.c \

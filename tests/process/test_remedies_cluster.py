@@ -12,16 +12,14 @@ import harness
 from certificates import Authority
 from cluster import SECRET, Relay, await_equal
 from harness import await_event, free_port, receive_line
-from installation import install, replace
 from modes import await_settled, call, read, start_together, write
 from test_archive import restore
 from test_cluster_restore import DATA, await_archives, follow_manual, make_archived, make_mistake, take_time
 from test_colocate import restart, rule_of
-from test_colocate_cluster import await_formed, await_no_rollback
+from test_colocate_cluster import await_no_rollback
 from test_discovery import ask, await_primary, connect, start
 from test_failover import primary_of, try_call
 from test_large_family import JOBS, QUEUE, TIGHT, NarrowRelay, fill, push_beyond_the_backlog, set_rate
-from test_last_release import leave_half_synced
 from test_min_replicas import conditions
 from test_peer_input import await_cause
 from test_remedies import KEYS, advised, await_logged, refused_start
@@ -584,39 +582,6 @@ def test_a_member_that_misses_the_end_of_a_quarantine(make_mesh):
     assert "deadbeef" in away.ctl("quarantine", "list")
     away.ctl("quarantine", "clear")
     assert "deadbeef" not in away.ctl("quarantine", "list")
-
-
-@pytest.mark.parametrize("state", ["rule", "sync accepted", "sync completed"])
-def test_going_back_in_a_state_that_the_last_release_cannot_read(make_mesh, make_cluster, tmp_path, state):
-    """That release reports no data format."""
-    programs = install(tmp_path / "programs")
-    if state == "rule":
-        node, peer = mesh = make_mesh([1, 1], writers="any", programs=programs)
-        await_formed(mesh)
-        node.redis.rpush("queue:jobs", 1)
-        mesh.await_converged()
-        restart(node, colocate="none")
-    else:
-        node = make_cluster(shards=1, appendonly="yes", programs=programs)
-        leave_half_synced(node)
-        node.start_again()
-    replace(programs / "bulkheadd", """[[ $1 = --check-upgrade ]] || exec "$REAL" "$@"\n"$REAL" "$@" | sed '/^format /d'""")
-    if state == "rule":
-        await_refusal(node, "Complete the change on all members first", "upgrade", "--check")
-        peer.programs = harness.BIN
-        restart(peer, colocate="none")
-    elif state == "sync accepted":
-        await_refusal(node, "accept the data with REPLICAOF NO ONE", "upgrade", "--check")
-        node.client().execute_command("REPLICAOF", "NO", "ONE")
-    else:
-        master = make_cluster(shards=1)
-        assert master.stop() == 0
-        node.client().execute_command("REPLICAOF", "127.0.0.1", master.port)
-        await_refusal(node, "Let the sync complete", "upgrade", "--check")
-        master.start_again()
-    await_success(node, "upgrade", "--check")
-    if state == "sync completed":
-        assert node.client().dbsize() == 0 and node.stop() == 0
 
 
 if harness.IS_LONG:

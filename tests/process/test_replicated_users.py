@@ -603,8 +603,8 @@ def test_a_member_of_the_last_release_passes_revocations_on(make_mesh, released)
     mesh.heal()
     await_event("both hold", lambda: valid(mesh, "app", "one", "two", "three") == [["three"]] * 3, every=0.02)
     acl(old, "SETUSER app >one >four")
-    await_event("only the new password is added",
-                lambda: valid(mesh, "app", "one", "two", "three", "four") == [["three", "four"]] * 3, every=0.02)
+    await_event("a member that has seen a revocation can undo it",
+                lambda: valid(mesh, "app", "one", "two", "three", "four") == [["one", "three", "four"]] * 3, every=0.02)
 
 
 def await_users(nodes, **expected):
@@ -635,79 +635,6 @@ def test_a_member_of_the_last_release_changes_users_as_before(make_mesh, release
     expected = dict(gone="", replaced="three", retired="three SET", rights="one two", own="two", new="two SET")
     await_users([a, old], **expected)
     await_users([c.start(), a, old], **expected)
-    assert "is refused" not in a.log() + c.log()
-
-
-def test_an_edited_line_on_a_member_of_the_last_release_restores_no_login(make_mesh, released):
-    names = "gone", "replaced", "retired", "disabled", "plain"
-    a, old = mesh = with_files(make_mesh, 2, "".join(f"user {name} on >one ~* +get\n" for name in names))
-    a.environment = old.environment = {}
-    old.programs = released
-    mesh.start()
-    for words in "DELUSER gone replaced", "SETUSER replaced on >two ~* +get", "SETUSER retired resetpass >two", "SETUSER disabled off":
-        acl(a, words)
-    await_users(mesh, gone="", replaced="two", retired="two", disabled="", plain="one")
-    old.acl_file.write_text(old.acl_file.read_text().replace("+get", "+get +set"))
-    old.ctl("reload")
-    await_users(mesh, gone="", replaced="two", retired="two SET", disabled="", plain="one SET")
-    assert "the user retired on a member of release 0.3.0 is refused" in a.log()
-    acl(a, "SETUSER gone on >one")
-    acl(a, "SETUSER retired >one")
-    await_users(mesh, gone="one", retired="one two SET")
-
-
-@pytest.mark.parametrize("how", ["edit", "load"])
-def test_only_an_upgraded_member_restores_access_whoever_has_removed_it(make_mesh, released, how):
-    names = "deleted", "gone", "retired", "disabled", "opened", "rights", "narrowed", "replaced"
-    a, old, stale = mesh = with_files(make_mesh, 3, "".join(f"user {name} on >one >two ~* +get +set\n" for name in names))
-    a.environment = old.environment = stale.environment = {}
-    old.programs = stale.programs = released
-    mesh.start()
-    for words in "SETUSER deleted <one", "SETUSER opened <one", "SETUSER rights -set":
-        acl(a, words)
-    await_users(mesh, deleted="two SET", opened="two SET", rights="one two")
-    for words in "DELUSER deleted gone replaced", "SETUSER retired <one", "SETUSER disabled off", "SETUSER opened nopass", "SETUSER narrowed -set":
-        acl(old, words)
-    expected = dict(deleted="", gone="", retired="two SET", disabled="", opened="two SET", rights="one two", narrowed="one two", replaced="")
-    await_users(mesh, **expected)
-    acl(a, "SETUSER replaced on >two ~* +get")
-    expected["replaced"] = "two"
-    await_users(mesh, **expected)
-    if how == "edit":
-        stale.acl_file.write_text(stale.acl_file.read_text().replace("+get", "+get +echo"))
-        stale.ctl("reload")
-    else:
-        acl(stale, "LOAD")
-    await_event("each refusal is logged", lambda: all(a.log().count(f"user {name} on a member of release 0.3.0 is refused") > (name == "opened")
-                                                      for name in names))
-    await_users(mesh, **expected)
-    for name in "retired", "replaced":
-        acl(stale, f"SETUSER {name} >three")
-    for words in "SETUSER gone on >one", "SETUSER disabled on", "SETUSER narrowed +set":
-        acl(a, words)
-    await_users(mesh, retired="two three SET", replaced="two three", gone="one", disabled="one two SET", narrowed="one two SET")
-
-
-def test_a_member_of_the_last_release_undoes_no_revocation(make_mesh, released):
-    a, old = mesh = make_mesh([1, 1], start=False, relayed=True, replicate_users="yes")
-    old.programs = released
-    mesh.start()
-    names = "disabled", "rights", "gone", "replaced", "both", "dropped"
-    for name in names:
-        acl(old, f"SETUSER {name} on >one ~* +get +set")
-    await_users(mesh, **dict.fromkeys(names, "one SET"))
-    mesh.partition([a], [old])
-    for words in "SETUSER disabled off", "SETUSER rights -set", "DELUSER gone replaced", "SETUSER replaced on >three ~* +get", \
-            "SETUSER both -set", "SETUSER dropped resetpass >three":
-        acl(a, words)
-    revoked_ms = now_ms()
-    await_event("the other changes are later", lambda: now_ms() > revoked_ms + 200)
-    for name in names:
-        acl(old, f"SETUSER {name} >two")
-    acl(old, "SETUSER both <one")
-    acl(old, "DELUSER dropped")
-    mesh.heal()
-    await_users(mesh, disabled="", rights="one two", gone="", replaced="three", both="two", dropped="")
 
 
 def test_members_of_the_last_release_keep_a_revocation_among_themselves(make_mesh, released):

@@ -27,7 +27,6 @@ struct known_definition {
 struct link_definitions {
 	uint64_t offered; /* up to this change */
 	bool has_sent_end, has_received_end;
-	bool has_asked_early; /* for a user, before its own offers had ended */
 };
 
 struct known_definitions {
@@ -38,7 +37,6 @@ struct known_definitions {
 	bool is_in_supervisor; /* which holds this kind */
 	uint64_t passed;       /* to it, up to this change */
 	bool is_collected;     /* the table has had all definitions of one holder */
-	struct buf outdated;   /* peers' lower states of users, for it; each a section */
 	uint64_t lacking; /* a bit for each holder that lacks a definition; as of the last tick */
 };
 

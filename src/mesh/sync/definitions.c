@@ -16,8 +16,6 @@
 #include "sync/late/flushes.h"
 #include "util/events.h"
 
-enum { OUTDATED_BYTES_MAX = 32 << 20 };
-
 static bool is_library(struct wire notice)
 {
 	struct library_notice n;
@@ -107,7 +105,6 @@ void definitions_free(struct mesh *m)
 		EACH_DEFINITION (e, &m->definitions[kind])
 			free_entry(e);
 		mem_free(m->definitions[kind].entry);
-		buf_free(&m->definitions[kind].outdated);
 	}
 	displaced_free(m);
 }
@@ -287,11 +284,6 @@ static void answer_peer(struct peer_link *l, const struct known_definition *e)
 	struct link_definitions *sent = &l->definitions[e->kind];
 	if (e->body.len == 0)
 		return;
-	if (e->kind == DEFINITION_USER && !sent->has_received_end) {
-		sent->has_asked_early =
-			true; /* the body would end a state for on_outdated_user() */
-		return;
-	}
 	if (!link_has_room(l, OUTPUT_BYTES_MAX)) {
 		sent->offered = min_u64(sent->offered, e->changed - 1);
 		return;
@@ -333,18 +325,6 @@ static void on_news(struct mesh *m, struct peer_link *l, struct known_definition
 	put_to_peer(l, e->kind, &n);
 }
 
-/* Release 0.3.0 gives a lower state up without merging it, so the supervisor here does that. */
-static void on_outdated_user(struct mesh *m, struct peer_link *l, struct definition_notice n)
-{
-	struct buf *outdated = &m->definitions[DEFINITION_USER].outdated;
-	if (n.state.is_present && n.type == NOTICE_OFFER) {
-		n.type = NOTICE_ASK;
-		put_to_peer(l, DEFINITION_USER, &n);
-	} else if (outdated->len < OUTDATED_BYTES_MAX) {
-		definition_put_section(outdated, &n);
-	}
-}
-
 void definitions_on_peer_notice(struct mesh *m, struct peer_link *l, unsigned kind, struct wire *in)
 {
 	struct definition_notice n;
@@ -356,8 +336,6 @@ void definitions_on_peer_notice(struct mesh *m, struct peer_link *l, unsigned ki
 	    !wire_require(in, version_is_spoken(m, l, kinds[kind].protocol)))
 		return;
 	if (in->left == 0) {
-		if (l->definitions[kind].has_asked_early)
-			l->definitions[kind].offered = 0;
 		l->definitions[kind].has_received_end = true;
 		l->displaced.awaits_end &= kind != DEFINITION_LIBRARY;
 		return;
@@ -374,8 +352,6 @@ void definitions_on_peer_notice(struct mesh *m, struct peer_link *l, unsigned ki
 	}
 	if (is_news(m, e, &n.state))
 		on_news(m, l, e, n);
-	else if (kind == DEFINITION_USER && definition_state_compare(&n.state, &e->state) < 0)
-		on_outdated_user(m, l, n);
 	displaced_note_offer(m, l, e, &n.state);
 }
 

@@ -65,23 +65,6 @@ static void fill_batch(struct mesh *m, struct known_definitions *all, struct buf
 	all->retry_us = m->now.mono_us + RETRY_US;
 }
 
-/* These are passed only once. */
-static void take_outdated(struct buf *outdated, struct buf *out)
-{
-	struct wire in = wire_of(slice_of_buf(outdated));
-	struct definition_notice n, last = { .name.ptr = in.at };
-	size_t taken = 0;
-	while (definition_batch_next(&in, &n) && definition_name_compare(last.name, n.name) < 0 &&
-	       definition_batch_add(out, DEFINITION_USER, &n)) {
-		taken = outdated->len - in.left;
-		last = n;
-	}
-	if (taken < outdated->len)
-		buf_consume(outdated, taken);
-	else
-		buf_free(outdated);
-}
-
 bool mesh_take_definitions(struct mesh *m, struct buf *out)
 {
 	buf_clear(out);
@@ -91,8 +74,6 @@ bool mesh_take_definitions(struct mesh *m, struct buf *out)
 		    (all->passed != all->changes || m->now.mono_us >= all->retry_us))
 			fill_batch(m, all, out);
 	}
-	if (out->len == 0 && m->definitions[DEFINITION_USER].outdated.len > 0)
-		take_outdated(&m->definitions[DEFINITION_USER].outdated, out);
 	return out->len > 0;
 }
 

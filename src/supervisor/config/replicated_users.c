@@ -15,7 +15,6 @@
 #include "bulkhead/ipc/users.h"
 
 #include "cluster/registers.h"
-#include "config/deleted_users.h"
 #include "config/dropped_edits.h"
 #include "config/options.h"
 #include "config/resolve.h"
@@ -90,14 +89,12 @@ static const struct definition_notice *write_user(struct slice name, const struc
 						  bool is_binding)
 {
 	const struct users_author author = { author_id, clock_real_ms() };
-	struct definition_notice last;
 	const struct users_write write = {
 		.old = registers_find(DEFINITION_USER, name),
 		.before = before,
 		.after = after,
 		.version = version,
 		.author = is_binding ? &author : NULL,
-		.predecessor = deleted_users_find(name, &last) ? &last : NULL,
 	};
 	struct buf body = { 0 };
 
@@ -154,8 +151,6 @@ static void record(const struct supervisor *sup, const struct buf *patch, enum s
 		};
 
 		users_parse(patch, &user.name, &after);
-		if (change.is_deletion)
-			deleted_users_add(registers_find(DEFINITION_USER, slice_of_arg(user.name)));
 		resolve_user_note_change(&user, &before, &after, applied);
 		if (source == FROM_PEER &&
 		    resolve_user_restores_password(&user.name, &before, &after, &history.applied))
@@ -313,11 +308,6 @@ static const char *edit_by_peer(struct users_edit *edit, struct definition_notic
 		log_warn("the user %.*s was changed on two members at once; what either has "
 			 "revoked stays revoked, and grants may be lost; check it with ACL GETUSER",
 			 (int)n.name.len, n.name.ptr);
-	if (!why && outcome == USERS_REFUSED)
-		log_warn("a change of the user %.*s on a member of release 0.3.0 is refused in "
-			 "whole or in part, because it may restore access that was removed; check "
-			 "it with ACL GETUSER, and repeat what you meant on an upgraded member",
-			 (int)n.name.len, n.name.ptr);
 	buf_free(&body);
 	return why;
 }
@@ -335,10 +325,7 @@ bool replicated_users_merge(const struct supervisor *sup, struct slice notices,
 	/* In the order of names, no notice can undo an earlier one of the batch. */
 	while (definition_batch_next(&in, &n) && definition_name_compare(last, n.name) < 0) {
 		last = n.name;
-		const struct definition_notice *own = registers_find(DEFINITION_USER, n.name);
-
-		if (!registers_accept(DEFINITION_USER, &n) &&
-		    !(own && definition_state_compare(&n.state, &own->state) < 0))
+		if (!registers_accept(DEFINITION_USER, &n))
 			continue;
 		const char *why = edit_by_peer(edit, n, accepted);
 

@@ -7,15 +7,13 @@
  * An author's stamps rise, so a state has seen a mark if it has one of that author that is no
  * older. Marks from before the user's creation concern a deleted user, and count as forgotten.
  *
- * The body is "~HEX reset RULES", which every release parses as RULES. HEX stands for
+ * The body is "~HEX reset RULES", which is also valid as RULES. HEX stands for
  *
- *   created, forgotten, deleted and released, varints | is_partial u8
+ *   created, forgotten, deleted and released, varints | an unused byte
  *   | for each mark: kind u8, stamp and version varints, author and digest u64
  *
- * A body without it is *bare*: release 0.3.0 has written it. That release publishes an edited line
- * of its files whole, however old the rest of the line is. So a bare state counts as having seen no
- * revocation and no deletion, and what it removes gets marks here (ADR 199). It is the base of a
- * merge even if its version is the lower one.
+ * The files of release 0.3.0 have only RULES. Such a body is read as a state without marks that was
+ * created at its version.
  *
  * Invariant: what a mark has revoked returns only by a change of a state that has seen the mark,
  * or after MARKS_MAX later marks.
@@ -34,7 +32,7 @@ enum {
 	ALIKE_MAX = 8, /* of one kind and author; the oldest then stands for ANY */
 	/* In place of a digest, which is odd. */
 	ANY = 0,
-	PREDECESSOR = 2, /* like ANY, for the states of the deleted user of that name */
+	PREDECESSOR = 2, /* means ANY in the states that release 0.4.0 has written */
 };
 
 /* The numbers are part of the peer protocol. */
@@ -58,10 +56,7 @@ struct state {
 	uint64_t created;   /* a version; 0: the user comes from a node's first copy */
 	uint64_t forgotten; /* the marks up to this stamp count as seen */
 	uint64_t deleted;  /* the version of the last deletion that it follows; marks ended there */
-	uint64_t released; /* the version of the last bare state that it follows */
-	bool is_partial;   /* a revocation has lost its mark to MARKS_MAX */
-	bool is_bare;
-	bool is_stale; /* a bare state has a password that was retired before it was made */
+	uint64_t released; /* the version of the last state of 0.3.0 that it follows */
 	unsigned count;
 	struct mark mark[MARKS_MAX + 1]; /* oldest first */
 };
@@ -124,16 +119,12 @@ static void add(struct state *s, struct mark m)
 	limit_alike(s, &m);
 	if (s->count > MARKS_MAX) {
 		s->forgotten = MAX(s->forgotten, s->mark[0].stamp);
-		s->is_partial |= s->mark[0].kind != MARK_ADD;
 		drop(s, 0);
 	}
 }
 
 static bool has_seen(const struct state *s, const struct mark *m)
 {
-	if (s->is_bare)
-		return m->version <= s->released &&
-		       (m->kind == MARK_ADD ? !s->is_stale : m->digest == PREDECESSOR);
 	EACH_MARK (own, s) {
 		if (own->author == m->author && own->stamp >= m->stamp)
 			return true;
@@ -154,7 +145,7 @@ static bool has_unseen(const struct state *s, const struct state *other, enum ma
 		if (m->kind == kind && !has_seen(other, m))
 			return true;
 	}
-	return s->is_partial && other->is_bare;
+	return false;
 }
 
 /* The same for one digest. */
@@ -189,7 +180,7 @@ static void put_marks(const struct state *s, struct buf *out)
 	wire_put_varint(&bytes, s->forgotten);
 	wire_put_varint(&bytes, s->deleted);
 	wire_put_varint(&bytes, s->released);
-	wire_put_u8(&bytes, s->is_partial);
+	wire_put_u8(&bytes, 0);
 	EACH_MARK (m, s) {
 		wire_put_u8(&bytes, m->kind);
 		wire_put_varint(&bytes, m->stamp);
@@ -232,7 +223,7 @@ static void read_marks(const struct definition_notice *n, struct state *s)
 	s->forgotten = wire_varint(&in);
 	s->deleted = wire_varint(&in);
 	s->released = wire_varint(&in);
-	s->is_partial = wire_u8(&in) != 0;
+	(void)wire_u8(&in);
 	for (s->count = 0; in.left > 0 && wire_require(&in, s->count < MARKS_MAX); s->count++) {
 		struct mark *m = &s->mark[s->count];
 
@@ -244,12 +235,9 @@ static void read_marks(const struct definition_notice *n, struct state *s)
 		m->author = (uint32_t)(pair >> 32);
 		m->digest = (uint32_t)pair;
 	}
-	s->is_bare = in.is_bad || s->created > n->state.version;
-	s->is_stale = false;
-	if (s->is_bare) {
+	if (in.is_bad || s->created > n->state.version) {
 		s->created = s->released = creation_at(n->state.version);
 		s->forgotten = s->deleted = s->count = 0;
-		s->is_partial = false;
 	}
 	buf_free(&bytes);
 }
@@ -312,24 +300,12 @@ static void mark_change(struct state *s, struct mark m, const struct acl_user *b
 /* A deletion has no body, so the user's successor gets the marks for it. */
 static void mark_deletion(struct state *s, struct mark m, const struct users_write *w)
 {
-	struct state last;
-
 	if (!w->after->is_on)
 		add(s, as_kind(m, MARK_OFF, ANY));
 	if (!w->after->has_nopass)
 		add(s, as_kind(m, MARK_LOGIN, ANY));
 	add(s, as_kind(m, MARK_RIGHTS, ANY));
-	add(s, as_kind(m, MARK_RETIRE, w->predecessor ? PREDECESSOR : ANY));
-	if (!w->predecessor)
-		return;
-	(void)read_state(w->predecessor, &last); /* it was validated before it was stored */
-	EACH_MARK (old, &last) {
-		if (old->kind == MARK_RETIRE)
-			add(s, as_kind(m, MARK_RETIRE, old->digest));
-	}
-	mark_passwords(s, as_kind(m, MARK_RETIRE, ANY), &last.user, w->after);
-	s->is_partial = last.is_partial;
-	acl_user_free(&last.user);
+	add(s, as_kind(m, MARK_RETIRE, ANY));
 }
 
 uint64_t users_merge_put_body(const struct users_write *write, struct buf *body)
@@ -367,12 +343,11 @@ uint64_t users_merge_put_body(const struct users_write *write, struct buf *body)
 /* Returns true if `s` has removed the password, and `other` does not know that. */
 static bool has_retired(const struct state *s, const struct state *other, const uint8_t *hash)
 {
-	if (acl_login_has_hash(&s->user, hash) || (s->user.has_nopass && !other->is_bare))
+	if (acl_login_has_hash(&s->user, hash) || s->user.has_nopass)
 		return false;
 	return has_unseen_for(s, other, MARK_RETIRE, digest_of(hash, HASH_SHA256_SIZE)) ||
 	       has_unseen_for(s, other, MARK_RETIRE, ANY) ||
-	       has_unseen_for(s, other, MARK_RETIRE, PREDECESSOR) ||
-	       (s->is_partial && other->is_bare);
+	       has_unseen_for(s, other, MARK_RETIRE, PREDECESSOR);
 }
 
 static void put_password(const uint8_t *hash, struct buf *out)
@@ -415,8 +390,7 @@ static void put_logins(const struct state *base, const struct state *other, stru
 /* If only `other` has changed the permissions, they also keep what it has granted. */
 static void put_rights(const struct state *base, const struct state *other, struct buf *out)
 {
-	if (!has_unseen(other, base, MARK_RIGHTS) ||
-	    (base->is_bare && acl_user_is_within(&base->user, &other->user)))
+	if (!has_unseen(other, base, MARK_RIGHTS))
 		acl_describe_selectors(&base->user, out);
 	else if (!has_unseen(base, other, MARK_RIGHTS) &&
 		 has_unseen_for(other, base, MARK_RIGHTS, digest_rights(&base->user)))
@@ -447,11 +421,9 @@ static void put_rules(const struct state *base, const struct state *other, struc
 	buf_free(&text);
 }
 
-/* Returns true if `a` has a later creation or a later bare state, which has no marks to apply. */
+/* Returns true if `a` has a later creation or a later state of 0.3.0, which has no marks. */
 static bool outranks(const struct state *a, const struct state *b)
 {
-	if (a->is_bare || b->is_bare)
-		return MAX(a->created, a->released) > MAX(b->created, b->released);
 	return a->created != b->created ? a->created > b->created : a->released > b->released;
 }
 
@@ -482,7 +454,6 @@ static bool unite(const struct state *base, const struct state *other, uint64_t 
 	next.forgotten = MAX(next.forgotten, MIN(other->created, other->forgotten));
 	next.deleted = MAX(base->deleted, other->deleted);
 	next.released = MAX(base->released, other->released);
-	next.is_partial |= other->is_partial;
 	put_rules(base, other, &rules);
 	put_marks(&next, body);
 	buf_append(body, rules.data, rules.len);
@@ -501,80 +472,13 @@ static uint64_t epoch_after(const struct definition_notice *a, const struct defi
 					hash_xxh3(salt, sizeof(salt)));
 }
 
-static bool is_stale(const struct state *bare, const struct state *other)
-{
-	for (uint32_t i = 0; i < bare->user.password_count; i++) {
-		const uint8_t *hash = bare->user.passwords[i];
-		const uint32_t digest = digest_of(hash, HASH_SHA256_SIZE);
-		bool has_missed = false;
-
-		EACH_MARK (m, other)
-			has_missed |= m->kind == MARK_RETIRE && m->version > bare->released &&
-				      (m->digest == digest || m->digest % 2 == 0);
-		if (!has_missed && has_retired(other, bare, hash))
-			return true;
-	}
-	return false;
-}
-
-/* Gives `next` marks for the change to `rules`. Members that see the same change make the same. */
-static void mark_bare_change(struct state *next, const struct definition_state *bare,
-			     const struct buf *rules, uint64_t version)
-{
-	const uint64_t salt[] = { bare->version, bare->tie };
-	const struct users_author author = { .id = digest_of(salt, sizeof(salt)) };
-	struct acl_user after;
-
-	acl_user_init(&after, false);
-	(void)acl_user_parse(&after, rules->data, rules->len, false); /* put_rules() has checked */
-	mark_change(next, next_mark(next, &author, version, version), &next->user, &after);
-	next->released = bare->version;
-	acl_user_free(&after);
-}
-
-/* `made` and `bare` are those of `own` or of `peers`. Changes `other`. */
-static enum users_outcome merge_bare(const struct definition_notice *own,
-				     struct definition_notice *peers, struct definition_state made,
-				     struct state *bare, struct state *other, struct buf *body)
-{
-	struct buf rules = { 0 };
-
-	bare->is_stale = is_stale(bare, other);
-	put_rules(bare, other, &rules);
-	const bool is_refused = !has_rules(&bare->user, &rules);
-	/* Under its own version, its author's next change still wins. */
-	const bool stands = !is_refused && definition_state_compare(&made, &own->state) > 0;
-	const uint64_t version = stands ? made.version : epoch_after(own, peers);
-
-	mark_bare_change(other, &made, &rules, version);
-	put_marks(other, body);
-	buf_append(body, rules.data, rules.len);
-	buf_free(&rules);
-	const uint64_t tie = made.tie + digest_of(body->data, body->len);
-
-	peers->body = slice_of_buf(body);
-	peers->state = (struct definition_state){ version + (stands && tie < made.tie), true, tie };
-	return is_refused ? USERS_REFUSED : USERS_NOTED;
-}
-
-static enum users_outcome merge_users(const struct definition_notice *own, struct state *ours,
-				      struct definition_notice *peers, struct state *theirs,
+static enum users_outcome merge_users(const struct definition_notice *own, const struct state *ours,
+				      struct definition_notice *peers, const struct state *theirs,
 				      struct buf *body)
 {
-	const bool is_newer = definition_state_compare(&peers->state, &own->state) > 0;
 	const uint64_t version = epoch_after(own, peers);
-
-	/* The member that has a lower state with marks merges it itself. */
-	if (!is_newer && !(theirs->is_bare && outranks(theirs, ours)))
-		return USERS_KEPT;
-	if (theirs->is_bare && theirs->released == 0)
-		return USERS_TAKEN; /* a first copy replaces only another */
-	if (theirs->is_bare)
-		return merge_bare(own, peers, peers->state, theirs, ours, body);
 	const bool is_base_ours = outranks(ours, theirs);
 
-	if (is_base_ours && ours->is_bare)
-		return merge_bare(own, peers, own->state, ours, theirs, body);
 	if (!is_base_ours && !revokes_unseen(ours, theirs))
 		return USERS_TAKEN;
 	const bool is_same = unite(is_base_ours ? ours : theirs, is_base_ours ? theirs : ours,
@@ -588,57 +492,24 @@ static enum users_outcome merge_users(const struct definition_notice *own, struc
 /* The marks go with the user, so the deletion has to stand for them. */
 static void delete_again(const struct definition_notice *own, struct definition_notice *peers)
 {
-	const uint64_t tie = (peers->state.is_present ? own : peers)->state.tie;
-
 	*peers = (struct definition_notice){
 		.name = peers->name,
-		.state = { epoch_after(own, peers), false, MAX(tie, DEFINITION_TIE_KEPT) },
+		.state = { epoch_after(own, peers), false,
+			   MAX(own->state.tie, DEFINITION_TIE_KEPT) },
 	};
-}
-
-static enum users_outcome merge_deletion(const struct definition_notice *own,
-					 struct definition_notice *peers)
-{
-	const uint64_t version = peers->state.version;
-	struct state ours;
-
-	if (definition_state_compare(&peers->state, &own->state) <= 0) {
-		read_marks(own, &ours);
-		if (!own->state.is_present ||
-		    creation_at(version) <= MAX(ours.created, ours.released))
-			return USERS_KEPT;
-		delete_again(own, peers);
-		return USERS_REVOKED;
-	}
-	/* A deletion by this release is confirmed or tentative, or is due to be forgotten. */
-	if (version == users_version_epoch(version) || version <= USERS_VERSION_ORIGIN ||
-	    (version == own->state.version + 1 &&
-	     (!own->state.is_present || !users_version_epoch(version))))
-		return USERS_TAKEN;
-	/* Release 0.3.0 has made it. In an epoch, it holds against that release. */
-	if (!users_version_epoch(version))
-		peers->state.version = users_version_next_epoch(version, 0);
-	peers->state.tie = MAX(peers->state.tie, DEFINITION_TIE_KEPT);
-	return USERS_NOTED;
 }
 
 static enum users_outcome merge_creation(const struct definition_notice *own,
 					 struct definition_notice *peers,
 					 const struct state *theirs)
 {
-	const uint64_t deleted = creation_at(own->state.version), version = peers->state.version;
-	/* It may have been made before the deletion's epoch reached its author. */
-	const bool is_later = theirs->is_bare && !users_version_epoch(version) &&
-			      users_version_epoch(deleted) &&
-			      users_version_next_epoch(version, 0) >= deleted;
+	const uint64_t deleted = creation_at(own->state.version);
 
-	if (definition_state_compare(&peers->state, &own->state) <= 0 && !is_later)
-		return USERS_KEPT;
 	if ((users_version_epoch(deleted) ? seen_deletions(theirs)
 					  : MAX(theirs->created, theirs->released)) >= deleted)
 		return USERS_TAKEN;
 	delete_again(own, peers);
-	return theirs->is_bare ? USERS_REFUSED : USERS_REVOKED;
+	return USERS_REVOKED;
 }
 
 enum users_outcome users_merge(const struct definition_notice *own, struct definition_notice *peers,
@@ -647,8 +518,11 @@ enum users_outcome users_merge(const struct definition_notice *own, struct defin
 	enum users_outcome outcome;
 	struct state ours, theirs;
 
+	/* The member that has the lower state merges. */
+	if (definition_state_compare(&peers->state, &own->state) <= 0)
+		return USERS_KEPT;
 	if (!peers->state.is_present)
-		return merge_deletion(own, peers);
+		return USERS_TAKEN;
 	(void)read_state(own, &ours); /* it was validated before it was stored */
 	if (!read_state(peers, &theirs))
 		outcome = USERS_TAKEN; /* the caller refuses it */

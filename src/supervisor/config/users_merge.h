@@ -16,8 +16,6 @@ struct users_write {
 	const struct acl_user *before, *after; /* a missing user is off */
 	uint64_t version;
 	const struct users_author *author; /* NULL: other changes may undo what this revokes */
-	/* The last state before the user's last deletion; NULL: unknown. */
-	const struct definition_notice *predecessor;
 };
 
 /* Appends the register's next body, which is also valid as the rules of `after`. Returns its
@@ -29,7 +27,6 @@ enum users_outcome {
 	USERS_TAKEN,   /* the peer's state stands */
 	USERS_NOTED,   /* its rules stand, but it has to record revocations */
 	USERS_REVOKED, /* one of the two would have undone a revocation */
-	USERS_REFUSED, /* release 0.3.0 might have restored access that was removed */
 };
 
 /* Turns a peer's complete notice into the register's next state, unless the result is USERS_KEPT.

@@ -5,14 +5,14 @@
  *   1               a default user without a password, so that no join opens a node
  *   ORIGIN - time   a node's first copy of a user. The oldest wins: a join replaces nothing
  *   ORIGIN          above all first copies
- *   ORIGIN + time   a change by release 0.3.0, unless the previous version is higher
+ *   ORIGIN + time   only in the files of release 0.3.0
  *   previous + 1    otherwise. Also a tentative change: it wins only if nobody else has made one
  *   previous + 4    a change that leaves no mark
  *   a next epoch    a change that leaves a mark, and the result of a merge
  *   epoch of time   a change that revokes a login, or a new user. The newest wins
  *
- * An *epoch* is a range of 4,096 versions above every time of 0.3.0. So a change by that release
- * stays in the epoch of the state that it was made on, and loses against all later epochs.
+ * An *epoch* is a range of 4,096 versions. A change without a mark stays in the epoch of the state
+ * that it was made on, and so loses against all later epochs.
  *
  * Invariant: a change that keeps a user's logins never gets the present time, because a node that
  * is cut off cannot know that its copy is outdated.

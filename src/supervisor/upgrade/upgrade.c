@@ -409,6 +409,22 @@ static bool accept_connections(struct admin_client *client)
 }
 
 /* Returns false after refusing. */
+static bool accept_release(struct admin_client *client, const char *report, struct version *ret)
+{
+	if (!version_parse(report, ret)) {
+		operation_refuse(client, 1, "the installed bulkheadd does not report its version",
+				 "");
+		return false;
+	}
+	if (upgrade_check_reads_data(report))
+		return true;
+	operation_refuse(client, 1, "the installed release is too old to read this data",
+			 "To go back, run bulkheadctl export FILE, and import that file into a new "
+			 "node.\n");
+	return false;
+}
+
+/* Returns false after refusing. */
 static bool accept_report(struct admin_client *client, const char *report)
 {
 	static const char steps[] =
@@ -423,11 +439,8 @@ static bool accept_report(struct admin_client *client, const char *report)
 	struct version v;
 	char why[256];
 
-	if (!version_parse(report, &v)) {
-		operation_refuse(client, 1, "the installed bulkheadd does not report its version",
-				 "");
+	if (!accept_release(client, report, &v))
 		return false;
-	}
 	if (overrides_failure()) {
 		operation_refuse(client, 1, OVERRIDES_UNSAVED,
 				 "The new supervisor would lose them, so first " OVERRIDES_ADVICE
@@ -486,10 +499,6 @@ static void on_checked(struct supervisor *sup, uint64_t client_id, const char *e
 		return;
 	if (error)
 		operation_refuse(client, 1, error, report);
-	else if (!upgrade_check_reads_data(report))
-		operation_refuse(client, 1, "the installed release is too old to read this data",
-				 "To go back, run bulkheadctl export FILE, and import that file "
-				 "into a new node.\n");
 	else if (accept_report(client, report))
 		operation_passed(client);
 }
