@@ -71,6 +71,19 @@ def error_of(node, *words):
 
 # ---- supervision ----
 
+def test_ping_fails_while_the_wal_stalls(disk):
+    def ping():
+        with node.connect() as s:
+            s.sendall(b"PING\r\n")
+            return s.recv(100)
+
+    node = disk.start(appendonly="yes")
+    disk.lose_writes(node, SYNCS_STALL)
+    await_event("PING fails", lambda: ping().startswith(b"-MISCONF"), every=0.1)
+    disk.become(GOOD)
+    await_event("PING works", lambda: ping() == b"+PONG\r\n")
+
+
 @pytest.mark.parametrize("state", long_or_short([ALL_STALLS, SYNCS_STALL], [ALL_STALLS]))
 def test_supervision_goes_on_while_the_disk_stalls(disk, tmp_path, state):
     service = manager.Manager(tmp_path / "notify")
