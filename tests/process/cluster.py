@@ -247,7 +247,8 @@ class Mesh(list):
                         every=0.02)
         for node in self:
             node.await_state("ready")
-            if node.programs == harness.BIN:  # a release may not report it
+            # A release may not report it, and two nodes in strong mode have no primary to catch up with.
+            if node.programs == harness.BIN and not (len(self) == 2 and node.settings.get("consistency") == "strong"):
                 node.await_catch_up()
         if len(self) in (3, 5, 7) and all(node.settings.get("consistency") == "strong" for node in self):
             # A node counts as failed until it has the first primary's data, so an earlier fault would be one too many.

@@ -86,7 +86,9 @@ def test_returning_node_brings_no_deleted_library_back(make_mesh):
 
 def test_node_that_joins_has_the_libraries_before_its_slots(make_mesh):
     a, b, c = make_mesh([1, 1, 2], start=False, replication_factor=1)
+    a.settings["peers"] = b.settings["peers"] = f"{a.peer_address} {b.peer_address}"
     await_version_3([a.start(), b.start()])
+    a.await_catch_up()
     function(a, "LOAD", library("f", 1))
     await_event("the peer has it", lambda: function(b, "LIST"))
     c.start()

@@ -101,7 +101,8 @@ _Noreturn void users_file_refuse(const char *reason)
 	fatal(EX_CONFIG,
 	      "cannot restore the users from " USERS_FILE_NAME
 	      " in the data directory: %s; remove the "
-	      "file to start with the configured users, and to get the others from the peers",
+	      "file and set replicate-users = yes, to start with the configured users and to get "
+	      "the others from the peers",
 	      reason);
 }
 
