@@ -56,7 +56,8 @@ THEMES = {
 
 APPLICATIONS = ["objects", "transactions", "jobs", "impatient_jobs", "transfers", "ledger", "messages", "expiry", "documents",
                 "merges", "caches", "monitoring", "churn"]
-FAIL_ON_LAST_RELEASE = ("impatient_jobs", "messages")  # it loses jobs at a close, and keeps no order between connections
+# It loses jobs at a close, keeps no order between connections, and keeps removed elements in a state sync.
+FAIL_ON_LAST_RELEASE = ("impatient_jobs", "messages", "churn")
 
 # Each is applied with the given chance.
 VARIATIONS = [
