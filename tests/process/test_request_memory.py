@@ -506,3 +506,17 @@ def test_the_copies_of_many_small_messages_count(node):
     script = "local s = string.rep('x', 8000) for i = 1, 3800 do redis.call('PUBLISH', '{a}', s) end"
     with listener(node, ("SUBSCRIBE", "{a}"), until=b":1\r\n"):
         assert answer_of(node.client, "EVAL", script, 1, "{a}") in (None, OOM_NODE)
+
+
+def test_memory_of_a_long_key_name_goes_back(make_cluster):
+    node = make_cluster(notify_keyspace_events="KA")
+    writer, listener = node.client(), node.client().pubsub()
+    listener.psubscribe("*")
+    assert listener.get_message(timeout=60)
+    def private():
+        return writer.info("memory")["node_memory_private"]
+    before, name = private(), "k" * (20 * MIB)
+    assert writer.set(name, 1) and listener.get_message(timeout=60)["data"] == "set"
+    await_event("it has been measured", lambda: writer.info("memory")["node_memory_arenas"] > 20 * MIB, every=0.05)
+    assert writer.delete(name) and listener.get_message(timeout=60)["data"] == "del"
+    await_event("it is free again", lambda: private() < before + 10 * MIB, every=0.1)

@@ -9,6 +9,7 @@
 #include "bulkhead/base/list.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
+#include "bulkhead/base/scratch.h"
 #include "bulkhead/resp/writer.h"
 #include "budget.h"
 #include "proxy.h"
@@ -288,7 +289,6 @@ static struct invalid choose(const struct changed *all, size_t n, const struct a
 			     const struct client *c, struct buf *packed)
 {
 	struct invalid v = { 0 };
-	buf_clear(packed);
 	for (size_t i = 0; i < n; i++) {
 		const char *name = names.data + all[i].at;
 		if (all[i].len < a->len || (a->len && memcmp(name, a->name, a->len) != 0) ||
@@ -306,8 +306,8 @@ static struct invalid choose(const struct changed *all, size_t n, const struct a
 static void tell_all(const struct list *subscriptions, const struct changed *all, size_t n,
 		     const struct audience *a)
 {
-	static struct buf common, own;
-	struct invalid v = choose(all, n, a, NULL, &common);
+	static struct scratch_buf common, own;
+	struct invalid v = choose(all, n, a, NULL, scratch_buffer(&common));
 	if (v.count == 0)
 		return;
 	list_each (it, subscriptions) {
@@ -319,7 +319,7 @@ static void tell_all(const struct list *subscriptions, const struct changed *all
 			tell(c, &v, 0, PUSH_LAST);
 			continue;
 		}
-		struct invalid others = choose(all, n, a, c, &own);
+		struct invalid others = choose(all, n, a, c, scratch_buffer(&own));
 		if (others.count > 0)
 			tell(c, &others, 0, PUSH_LAST);
 	}

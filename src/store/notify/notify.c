@@ -4,16 +4,17 @@
 
 #include "bulkhead/base/buf.h"
 #include "bulkhead/base/mem.h"
+#include "bulkhead/base/scratch.h"
 #include "bulkhead/store/post.h"
 
 static void publish(struct shard *sh, const char *space, unsigned db, const void *name,
 		    uint32_t len, const void *message, uint32_t message_len)
 {
-	static struct buf channel;
-	buf_clear(&channel);
-	buf_printf(&channel, "__%s@%u__:", space, db);
-	buf_append(&channel, name, len);
-	(void)post_publish(sh, CHANNEL_EXACT, channel.data, (uint32_t)channel.len, message,
+	static struct scratch_buf scratch;
+	struct buf *channel = scratch_buffer(&scratch);
+	buf_printf(channel, "__%s@%u__:", space, db);
+	buf_append(channel, name, len);
+	(void)post_publish(sh, CHANNEL_EXACT, channel->data, (uint32_t)channel->len, message,
 			   message_len);
 }
 
