@@ -1,5 +1,6 @@
 """A command that only removes data runs on a full node, and needs little memory beside its reply (ADR 188)."""
 import resource
+import signal
 
 import pytest
 
@@ -224,6 +225,28 @@ def test_the_error_names_a_reply_that_does_not_fit(make_cluster, words):
     leave_exact_room(node, 8 * MIB)
     assert answer_of(client, *words) == OOM_NODE + " The reply does not fit: remove less at a time."
     assert digest(node) == before
+
+
+@pytest.mark.parametrize("store, remove, in_multi", [
+    ("RPUSH k # next", "LPOP k", False), ("RPUSH k #", "BRPOP k 0", False), ("RPUSH k # next", "LPOP k", True), ("SET k #", "GETDEL k", False),
+    ("SADD k #", "SPOP k", False), ("ZADD k 1 # 2 next", "ZPOPMIN k", False), ("HSET k f # g next", "HGETDEL k FIELDS 1 f", False)])
+def test_an_element_that_exceeds_the_free_memory_is_popped(make_cluster, store, remove, in_multi):
+    node, job = make_node(make_cluster), "".join(WIDE)
+    client = node.client()
+    client.execute_command(*(job if word == "#" else word for word in store.split()))
+    leave_exact_room(node, 8 * MIB)
+    limit = node.status()["memory"]["limit"]
+    watch = MemoryWatch([node], every=0.005)
+    (reply,) = client.pipeline(transaction=in_multi).execute_command(*remove.split()).execute()
+    watch.ended.set()
+    watch.join()
+    assert watch.peaks[node] < limit
+    assert job in ([reply] if isinstance(reply, str) else reply)
+    await_empty_spill_files(node)
+    after = digest(node)
+    node.kill("worker", 0, signal.SIGSEGV)
+    node.expect_errors("worker 0|SIGSEGV")
+    await_event("the WAL gives the same data", lambda: answer_of(client, "DEBUG", "DIGEST") == after, every=0.05)
 
 
 @pytest.mark.parametrize("in_multi", [False, True], ids=["alone", "multi"])

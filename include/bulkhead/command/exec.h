@@ -209,6 +209,8 @@ void exec_errorf(struct exec *x, const char *fmt, ...) __attribute__((format(pri
 void exec_abort(struct exec *x, const char *text);
 /* The same for a command whose transaction ran out of something; by whoever caught that. */
 void exec_abort_short(struct exec *x, enum tx_shortage what);
+/* Returns true if the request can still be aborted when its reply is put into the arena. */
+bool exec_may_abort_at_reply(const struct exec *x);
 const char *exec_shortage(const struct shardpage *page, enum tx_shortage what);
 /* Does x's reply begin with ERR_OOM_NODE? */
 bool exec_lacked_memory(const struct exec *x);

@@ -155,6 +155,7 @@ enum tx_shortage {
 	TX_SHORT_OF_LOG,    /* the log cannot be written, and its buffer is full */
 	TX_SHORT_OF_FORMAT, /* an element is longer than a pack, or an effect, can hold */
 	TX_SHORT_OF_MEMORY, /* node-memory; see memory_enforce() */
+	TX_SHORT_OF_REPLY,  /* node-memory, for the reply of a removal */
 };
 
 /* Runs fn(arg) in the open transaction. If it runs out of something, it does not go on: what it

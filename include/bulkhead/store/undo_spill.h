@@ -30,6 +30,9 @@ bool undo_spill_is_preferred(struct shard *sh, uint64_t bytes);
  * freed and no longer reads. If both do not fit, the block's contents become undo records on disk,
  * and its memory is returned at once. */
 void undo_spill_make_room(struct shard *sh, void *freed, uint64_t bytes);
+/* Like arena_alloc(), for bytes that memory_allows() has refused. It makes room in the same way,
+ * with all large blocks that the transaction has freed. Returns NULL if that is not enough. */
+void *undo_spill_alloc(struct shard *sh, uint64_t bytes);
 /* Returns the length of the open transaction's records that are in the file. */
 uint64_t undo_spill_bytes(const struct shard *sh);
 

@@ -100,6 +100,9 @@ bool exec_reply_string(struct exec *x, const struct entry *e);
 bool exec_may_reply(struct exec *x, uint64_t len);
 /* Returns the same, but leaves the reply's contents as they are. */
 bool exec_reserve_reply(struct exec *x, uint64_t len);
+/* Like these two, for a stored element. The first one that a command removes needs no room. */
+bool exec_may_reply_element(struct exec *x, uint64_t len);
+bool exec_reserve_element(struct exec *x, uint64_t len);
 
 /* A keyspace event of a key of x->db; what mutators tell themselves is in store/notify.h. */
 static inline void exec_notify(const struct exec *x, const struct key *k, unsigned class,

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "bulkhead/base/num.h"
+#include "bulkhead/base/scratch.h"
 #include "bulkhead/base/spill.h"
 #include "bulkhead/command/transaction.h"
 #include "bulkhead/resp/writer.h"
@@ -21,7 +22,6 @@
 enum {
 	ERROR_TEXT_MAX = 1024,
 	KEY_COPIES = 2,
-	KEY_COPY_KEEP = 65536, /* larger copies are given back with the next use of their slot */
 	ELEMENT_OVERHEAD_MAX = 128,  /* of an element in any collection, tables included */
 	STRING_GROW_SLACK = 2 << 20, /* spare room of a growing string, and rounding */
 };
@@ -73,7 +73,7 @@ const char *exec_shortage(const struct shardpage *page, enum tx_shortage what)
 	}
 	if (what == TX_SHORT_OF_FORMAT)
 		return ERR_ELEMENT_TOO_LARGE;
-	if (what == TX_SHORT_OF_MEMORY)
+	if (what == TX_SHORT_OF_MEMORY || what == TX_SHORT_OF_REPLY)
 		return ERR_OOM_NODE;
 	return what == TX_SHORT_OF_ARENA ? ERR_OOM_ARENA : ERR_TOO_MANY_CHANGES;
 }
@@ -82,6 +82,8 @@ void exec_abort_short(struct exec *x, enum tx_shortage what)
 {
 	if (what == TX_SHORT_OF_MEMORY && (x->cmd->flags & CMD_PER_ELEMENT))
 		exec_abort(x, ERR_OOM_UNDO);
+	else if (what == TX_SHORT_OF_REPLY && (x->cmd->flags & CMD_FREES))
+		exec_abort(x, ERR_OOM_REPLY);
 	else
 		exec_abort(x, exec_shortage(x->sh->page, what));
 }
@@ -187,14 +189,10 @@ bool exec_db(struct exec *x, uint32_t i, unsigned *ret)
 /* The argument as a key over a copy of its bytes. */
 static void copy_key(const struct arg *a, struct key *ret)
 {
-	static struct buf copies[KEY_COPIES];
+	static struct scratch_buf copies[KEY_COPIES];
 	static unsigned next;
-	struct buf *copy = &copies[next];
+	struct buf *copy = scratch_buffer(&copies[next]);
 	next = (next + 1) % KEY_COPIES;
-	buf_clear(copy);
-	if (copy->cap > KEY_COPY_KEEP)
-		buf_free(copy);
-	buf_reserve(copy, (size_t)a->len + 1); /* never NULL, also for the empty key */
 	buf_append(copy, a->ptr, a->len);
 	key_init(ret, copy->data, copy->len);
 }
@@ -476,6 +474,25 @@ bool exec_reserve_reply(struct exec *x, uint64_t len)
 	       spill_reserve(x->reply, len) && memory_allows(x->sh, x->reply->len + len);
 }
 
+bool exec_may_abort_at_reply(const struct exec *x)
+{
+	return x->sh->tx.refuge != NULL && !x->is_part && x->home == NULL;
+}
+
+/* A job that is larger than the free memory would block its queue for ever. So the reply may take
+ * the memory of the element that it replaces, and blob_put() finds out whether that is enough. */
+bool exec_reserve_element(struct exec *x, uint64_t len)
+{
+	return exec_reserve_reply(x, len) ||
+	       ((exec_flags(x) & CMD_FREES) && x->reply->len < MEMORY_LONG_REPLY_BYTES &&
+		len <= BUF_SIZE_MAX && exec_may_abort_at_reply(x) && spill_reserve(x->reply, len));
+}
+
+bool exec_may_reply_element(struct exec *x, uint64_t len)
+{
+	return exec_reserve_element(x, len) || exec_may_reply(x, len);
+}
+
 bool exec_may_reply(struct exec *x, uint64_t len)
 {
 	if (exec_reserve_reply(x, len))
@@ -494,7 +511,7 @@ bool exec_reply_string(struct exec *x, const struct entry *e)
 		return true;
 	}
 	const uint8_t *bytes = entry_string(e, digits, &len);
-	if (!exec_may_reply(x, len))
+	if (!exec_may_reply_element(x, len))
 		return false;
 	resp_write_bulk(x->reply, bytes, len);
 	return true;

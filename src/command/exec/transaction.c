@@ -131,7 +131,7 @@ static bool is_unchanged(struct exec *x, const struct transaction_head *h)
 /* Appends the reply of the queued command y, or aborts the transaction x. */
 static void add_reply(struct exec *x, struct exec *y)
 {
-	bool fits = exec_reserve_reply(x, y->reply->len);
+	bool fits = exec_reserve_element(x, y->reply->len);
 	if (!fits || exec_lacked_memory(y)) {
 		exec_abort(x, NOT_RUN ERR_OOM_NODE);
 		return;

@@ -164,23 +164,54 @@ bool undo_spill_is_preferred(struct shard *sh, uint64_t bytes)
 	return file != NULL && bytes >= STEP_BYTES && bytes > memory_room(sh) / BLOCK_SHARE;
 }
 
-/* The first chunk stays, because it has the head of the value. A rollback also restores the
- * residency table. */
+/* The first chunk stays, because it has the head of the value. */
+static uint32_t chunks_to_return(const struct shard *sh, const void *freed)
+{
+	const uint32_t chunks = (uint32_t)(arena_usable(sh, freed) >> ARENA_CHUNK_SHIFT);
+	return chunks > 0 ? chunks - 1 : 0;
+}
+
+/* Returns the bytes that the kernel has got. A rollback also restores the residency table. */
+static uint64_t return_block(struct shard *sh, void *freed)
+{
+	struct arena_heap *h = heap_of(sh);
+	const uint32_t first = chunk_of(h, freed) + 1, end = first + chunks_to_return(sh, freed);
+	uint32_t i = first;
+	for (; i < end && tx_undo_room(sh) > TX_UNDO_SOFT_BYTES; i++) {
+		tx_touch(sh, chunk_memory(h, i), ARENA_CHUNK_BYTES);
+		tx_touch_quiet(sh, resident_of(h, i), 1);
+		if (!undo_spill_move(sh) ||
+		    region_punch(h, (uint64_t)i << ARENA_CHUNK_SHIFT, ARENA_CHUNK_BYTES) != 0)
+			break;
+		*resident_of(h, i) = 0;
+	}
+	return (uint64_t)(i - first) << ARENA_CHUNK_SHIFT;
+}
+
 void undo_spill_make_room(struct shard *sh, void *freed, uint64_t bytes)
 {
 	const bool is_measured = sh->node_ceiling != 0; /* not during recovery */
 	if (file == NULL || (is_measured && memory_allows(sh, bytes)))
 		return;
 	memory_enforce(sh, bytes, 0); /* a client's write is refused instead */
-	struct arena_heap *h = heap_of(sh);
-	const uint32_t first = chunk_of(h, freed);
-	const uint32_t end = first + (uint32_t)(arena_usable(sh, freed) >> ARENA_CHUNK_SHIFT);
-	for (uint32_t i = first + 1; i < end && tx_undo_room(sh) > TX_UNDO_SOFT_BYTES; i++) {
-		tx_touch(sh, chunk_memory(h, i), ARENA_CHUNK_BYTES);
-		tx_touch_quiet(sh, resident_of(h, i), 1);
-		if (!undo_spill_move(sh) ||
-		    region_punch(h, (uint64_t)i << ARENA_CHUNK_SHIFT, ARENA_CHUNK_BYTES) != 0)
-			return;
-		*resident_of(h, i) = 0;
-	}
+	(void)return_block(sh, freed);
+}
+
+void *undo_spill_alloc(struct shard *sh, uint64_t bytes)
+{
+	uint64_t returned = 0;
+	for (size_t i = 0; i < sh->tx.freed_count && file != NULL; i++)
+		returned += (uint64_t)chunks_to_return(sh, sh->tx.freed[i]) << ARENA_CHUNK_SHIFT;
+	if (!memory_allows(sh, bytes - MIN(bytes, returned)))
+		return NULL;
+	returned = 0;
+	for (size_t i = 0; i < sh->tx.freed_count && returned < bytes; i++)
+		returned += return_block(sh, sh->tx.freed[i]);
+	if (!memory_allows(sh, bytes - MIN(bytes, returned)))
+		return NULL;
+	/* The arena counts the freed blocks as used until the commit. */
+	sh->node_ceiling += returned;
+	void *taken = arena_alloc(sh, bytes);
+	sh->node_ceiling -= returned;
+	return taken;
 }

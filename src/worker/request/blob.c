@@ -9,9 +9,12 @@
 #include <string.h>
 
 #include "bulkhead/base/clock.h"
+#include "bulkhead/base/spill.h"
 #include "bulkhead/ipc/link.h"
 #include "bulkhead/store/arena.h"
+#include "bulkhead/store/memory.h"
 #include "bulkhead/store/tx.h"
+#include "bulkhead/store/undo_spill.h"
 #include "request/blob.h"
 #include "request/links.h"
 #include "worker.h"
@@ -61,12 +64,26 @@ void blob_note_recent(struct worker *w, uint64_t bytes)
 		shard_usage_set(&w->page->claim.recent_bytes, bytes);
 }
 
+/* A removal whose reply is in the spill file may have run without room for it. */
+static struct blob *allocate(struct worker *w, const struct buf *reply)
+{
+	struct shard *sh = &w->shard;
+	const uint64_t bytes = sizeof(struct blob) + reply->len;
+	if (!spill_has(reply->data) || w->running == NULL || !exec_may_abort_at_reply(w->running) ||
+	    memory_allows(sh, bytes))
+		return arena_alloc(sh, bytes);
+	struct blob *b = undo_spill_alloc(sh, bytes);
+	if (b == NULL)
+		tx_out_of_room(sh, TX_SHORT_OF_REPLY, "the reply does not fit into node-memory");
+	return b;
+}
+
 struct blob *blob_put(struct worker *w, struct link_position *pos, const struct buf *reply,
 		      struct reply_blob *out)
 {
 	struct shard *sh = &w->shard;
 	blob_note_recent(w, sh->reply_bytes + reply->len);
-	struct blob *b = arena_alloc(sh, sizeof(*b) + reply->len);
+	struct blob *b = allocate(w, reply);
 	b->next = NULL;
 	b->ring_end = UINT64_MAX;
 	b->len = reply->len;

@@ -149,7 +149,7 @@ static bool reply_field(struct exec *x, const struct key *k, struct entry **e, u
 		resp_write_nil(x->reply, x->resp);
 		return true;
 	}
-	if (!exec_may_reply(x, ret->value_len)) {
+	if (!exec_may_reply_element(x, ret->value_len)) {
 		exec_abort(x, ERR_OOM_NODE);
 		return false;
 	}

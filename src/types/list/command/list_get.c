@@ -22,6 +22,8 @@ static bool may_reply_from(struct exec *x, const struct pack *pk, uint64_t n)
 {
 	uint64_t here = n < pk->count ? n : pk->count;
 	uint64_t bytes = pack_bytes(pk);
+	if (pk->count == 1)
+		return exec_may_reply_element(x, bytes + REPLY_ELEMENT_MAX);
 	return exec_may_reply(x, bytes / pk->count * here + here * REPLY_ELEMENT_MAX);
 }
 

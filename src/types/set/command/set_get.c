@@ -17,6 +17,12 @@ bool set_reply_member(struct set_member *m, void *arg)
 {
 	struct set_reply *r = arg;
 	struct buf *out = r->x->reply;
+	if (m->len >= REPLY_CHECK_BYTES) {
+		r->is_refused = !exec_may_reply_element(r->x, m->len + REPLY_CHECK_BYTES);
+		if (r->is_refused)
+			return false;
+		r->next_check = out->len + m->len + REPLY_CHECK_BYTES;
+	}
 	resp_write_bulk(out, m->bytes, m->len);
 	if (out->len < r->next_check)
 		return true;

@@ -29,7 +29,7 @@ static void pop(struct exec *x, const struct key *k, struct entry *e, bool is_ma
 	zset_iter_init(&it, e, is_max ? count - 1 : 0, is_max);
 	for (uint64_t i = 0; i < n && zset_iter_next(&it, &element); i++) {
 		if ((i % REPLY_STEP == REPLY_STEP - 1 || element.len > REPLY_STEP) &&
-		    !exec_may_reply(x, zset_reply_bytes(n - i, element.len)))
+		    !exec_may_reply_element(x, zset_reply_bytes(n - i, element.len)))
 			return;
 		zset_reply_element(x, form, &element);
 	}
@@ -206,7 +206,7 @@ static void pop_one(struct exec *x, const struct key *k, struct entry *e, bool i
 	uint64_t rank = is_max ? zset_count(e) - 1 : 0;
 	zset_iter_init(&it, e, rank, false);
 	(void)zset_iter_next(&it, &element);
-	if (!exec_may_reply(x, zset_reply_bytes(1, element.len)))
+	if (!exec_may_reply_element(x, zset_reply_bytes(1, element.len)))
 		return;
 	zset_reply_element(x, ZSET_FLAT, &element);
 	exec_notify(x, k, NOTIFY_ZSET, is_max ? "zpopmax" : "zpopmin");
