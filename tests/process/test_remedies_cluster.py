@@ -106,6 +106,18 @@ def test_two_members_with_copies_of_one_dataset(make_mesh):
     assert mesh.await_converged()[0, b"jobs"].value == [b"job"] and kept.redis.dbsize() == 1
 
 
+@pytest.mark.parametrize("setting", [{"cluster_name": "mistyped"}, {"node_id": 9}], ids=["name", "id"])
+def test_a_member_without_peers_does_not_become_a_cluster_by_mistake(make_mesh, setting):
+    node, other = make_mesh([1, 1], writers="primary")
+    await_event("it has saved its peer", lambda: "member 2 " in (node.directory / "bulkhead.members").read_text(), every=0.02)
+    assert other.stop() == node.stop() == 0
+    node.settings.update(setting, peers="")
+    assert "remove" in refused_start(node, "belongs to node 1 of cluster bulkhead")
+    (node.directory / "bulkhead.members").unlink()
+    node.start()
+    await_event("it is a new cluster", lambda: try_call(node, "SET", "k", 1) == "OK", every=0.05)
+
+
 def test_a_former_cluster_name(make_mesh):
     """The Sentinel clients still ask for the first name."""
     def finds_primary(node):

@@ -107,6 +107,20 @@ static bool read_file(const struct supervisor *sup)
 	return true;
 }
 
+static bool is_member_with_peers(void)
+{
+	const struct member_table *t = &members.table;
+	bool has_peers = false;
+
+	for (const struct member *row = t->row; row < t->row + t->rows; row++) {
+		if (row->node_id != t->node_id)
+			has_peers |= !member_is_removed(row);
+		else if (member_is_removed(row))
+			return false;
+	}
+	return has_peers;
+}
+
 static bool has_primary(const struct settings *s)
 {
 	const struct cluster_mode mode = cluster_mode(s);
@@ -133,6 +147,14 @@ void member_file_open(struct supervisor *sup)
 	former_names_open(sup, table->cluster_name);
 	if (exists && (table->node_id != (unsigned)s->node_id ||
 		       strcmp(table->cluster_name, s->cluster_name) != 0)) {
+		/* Alone, it would be a second primary beside that of its former cluster. */
+		if (s->peers[0] == '\0' && is_member_with_peers())
+			fatal(EX_CONFIG,
+			      "this directory belongs to node %u of cluster %s, which has other "
+			      "members. Restore that node-id and cluster-name, or list the new "
+			      "cluster in peers. To start a new cluster from its data, remove "
+			      "%s/" FILE_NAME,
+			      table->node_id, table->cluster_name, sup->dir);
 		log_warn("node-id or cluster-name has changed: the saved members of node %u in "
 			 "cluster %s are dropped",
 			 table->node_id, table->cluster_name);
@@ -240,20 +262,6 @@ void member_file_publish(struct supervisor *sup)
 	note_successions();
 	if (members.table.is_read_only != (*since_ms != 0))
 		*since_ms = members.table.is_read_only ? clock_mono_ms() : 0;
-}
-
-static bool is_member_with_peers(void)
-{
-	const struct member_table *t = &members.table;
-	bool has_peers = false;
-
-	for (const struct member *row = t->row; row < t->row + t->rows; row++) {
-		if (row->node_id != t->node_id)
-			has_peers |= !member_is_removed(row);
-		else if (member_is_removed(row))
-			return false;
-	}
-	return has_peers;
 }
 
 bool member_file_is_new(void)
