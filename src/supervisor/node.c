@@ -58,6 +58,7 @@
 #include "jobs/follower.h"
 #include "jobs/follower_file.h"
 #include "jobs/loader.h"
+#include "jobs/loader_wal.h"
 #include "jobs/relay.h"
 #include "jobs/snapshots.h"
 #include "listeners.h"
@@ -547,6 +548,7 @@ static void start_timers(struct supervisor *sup)
 
 int node_run(struct supervisor *sup)
 {
+	loader_wal_note_start(sup->dir_fd);
 	watch_signals(sup);
 	start_timers(sup);
 	memory_probe_pages(sup);
@@ -567,6 +569,8 @@ int node_run(struct supervisor *sup)
 
 	if (warning && sup->was_ready && sup->exit_code == 0)
 		sup->exit_code = ADMIN_EXIT_NOT_ARCHIVED;
+	if (sup->exit_code == 0 && sup->settings.appendonly)
+		loader_wal_note_stop(sup->dir_fd);
 	admin_stopped(sup, warning);
 	audit_log_close();
 	log_info("stopped");

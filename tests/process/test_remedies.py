@@ -141,19 +141,48 @@ def export_of(make_cluster, path):
 def test_an_rdb_file_beside_a_wal(make_cluster):
     node = make_cluster(shards=1, appendonly="yes")
     node.client().set("own", 1)
-    assert node.stop() == 0
     path = export_of(make_cluster, node.directory / "dump.rdb")
+    assert node.stop() == 0
     node.start_again()
     node.ctl(*advised(await_logged(node, "has its own WAL"), "import"), path)
     assert node.client().dbsize() == len(KEYS) + 1
 
 
+@pytest.mark.parametrize("how", ["cp", "cp -p", "cp and chmod -R"])
+def test_a_backup_that_is_put_beside_a_wal(make_cluster, tmp_path, how):
+    """That is how a backup is restored in Redis."""
+    backup = export_of(make_cluster, tmp_path / "backup.rdb")
+    node = make_cluster(shards=1, appendonly="yes")
+    assert node.client().set("own", 1) and node.stop() == 0
+    stopped_ns = max(path.stat().st_ctime_ns for path in node.directory.rglob("*"))
+    copy, path = shutil.copy2 if how == "cp -p" else shutil.copy, node.directory / "dump.rdb"
+    await_event("the file is newer", lambda: copy(backup, path) and path.stat().st_ctime_ns > stopped_ns)
+    if "chmod" in how:
+        subprocess.run(["chmod", "-R", "u+r", node.directory], check=True)
+    for _ in range(2):
+        assert "Move away the one" in refused_start(node, "has changed since the server stopped")
+    (node.directory / "wal").rename(tmp_path / "wal.old")
+    node.start_again()
+    assert node.client().dbsize() == len(KEYS)
+
+
+def test_a_change_of_all_files_modes_is_no_backup(make_cluster):
+    """Kubernetes does that whenever it mounts a volume."""
+    node = make_cluster(shards=1, appendonly="yes")
+    assert node.client().set("own", 1) and node.client().save() and node.stop() == 0
+    for path in sorted(node.directory.rglob("*"), reverse=True):
+        time.sleep(0.005)  # a tick of the clock for file times
+        path.chmod(path.stat().st_mode)
+    node.start_again()
+    assert node.client().get("own") == "1"
+
+
 def test_an_aof_beside_a_wal(make_cluster):
     node = make_cluster(shards=1, appendonly="yes")
     node.client().set("own", 1)
-    assert node.stop() == 0
     path = node.directory / "appendonly.aof"
     path.write_bytes(harness.resp("SET", "theirs", "1"))
+    assert node.stop() == 0
     node.start_again()
     node.ctl(*advised(await_logged(node, "has its own WAL"), "import"), path)
     assert node.client().get("theirs") == "1"

@@ -189,6 +189,20 @@ static void select_manifest(const struct supervisor *sup, struct buf *path)
 		buf_printf(path, "/%s.manifest", s->appendfilename);
 }
 
+/* Returns true if the file has been written or put here while the server was stopped. Its change
+ * time shows that even if it was copied with its times, unless chown -R has changed them all. */
+static bool follows_stop(const struct supervisor *sup, const char *name)
+{
+	const struct timespec written = modified(sup, name);
+	struct timespec stopped;
+	struct stat st;
+	bool is_touched;
+
+	return loader_wal_stopped_at(sup->dir_fd, &stopped, &is_touched) &&
+	       fstatat(sup->dir_fd, name, &st, 0) == 0 &&
+	       (is_before(&stopped, &written) || (!is_touched && is_before(&stopped, &st.st_ctim)));
+}
+
 /* Loads the file if it exists and nothing else takes precedence. */
 static void consider(struct supervisor *sup, const char *name, bool is_aof)
 {
@@ -215,6 +229,12 @@ static void consider(struct supervisor *sup, const char *name, bool is_aof)
 		buf_append(&sup->loader->path, "", 1);
 	} else if (!is_aof && precedes_save(sup, name, LOG_DIR "/" WAL_RDB_ID_NAME)) {
 		log_info("%s/%s is not loaded: the server has its own WAL", sup->dir, name);
+	} else if (follows_stop(sup, name)) {
+		/* It is a backup to restore, or Redis has used the directory meanwhile. */
+		fatal(EX_CONFIG,
+		      "%s/%s has changed since the server stopped, and %s/" LOG_DIR
+		      " has data too. Move away the one that you do not want",
+		      sup->dir, name, sup->dir);
 	} else {
 		log_warn("%s/%s is not loaded: the server has its own WAL; "
 			 "to %s, use bulkheadctl import%s",

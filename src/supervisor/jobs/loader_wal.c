@@ -4,14 +4,18 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <sys/file.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "bulkhead/base/clock.h"
+#include "bulkhead/base/io.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/log/file.h"
 #include "bulkhead/log/names.h"
 
 #define STALE_PATH LOG_DIR "/stale"
+/* Holds its own inode number, which a copy does not have. */
+#define STOPPED_PATH LOG_DIR "/stopped"
 
 /* Returns the shard's directory or a negative errno. Waits for a worker that has outlived its
  * supervisor and may still be writing. */
@@ -140,6 +144,44 @@ int loader_wal_retire(int dir_fd, const char *dir)
 int loader_wal_clear_stale(int dir_fd)
 {
 	return clear_mark(dir_fd, STALE_PATH);
+}
+
+/* Without the record, the next start only warns of a file that it does not load. */
+void loader_wal_note_stop(int dir_fd)
+{
+	const int fd = log_open_name(dir_fd, STOPPED_PATH, O_WRONLY | O_CREAT);
+	struct stat st;
+
+	if (fd < 0)
+		return;
+	if (fstat(fd, &st) == 0)
+		(void)io_write_all(fd, &st.st_ino, sizeof(st.st_ino));
+	close(fd);
+}
+
+void loader_wal_note_start(int dir_fd)
+{
+	(void)clear_mark(dir_fd, STOPPED_PATH);
+}
+
+bool loader_wal_stopped_at(int dir_fd, struct timespec *ret, bool *ret_is_touched)
+{
+	const int fd = log_open_name(dir_fd, STOPPED_PATH, O_RDONLY);
+	struct stat st;
+	ino_t inode;
+
+	if (fd < 0)
+		return false;
+	const bool is_original = read(fd, &inode, sizeof(inode)) == sizeof(inode) &&
+				 fstat(fd, &st) == 0 && st.st_ino == inode;
+
+	close(fd);
+	if (!is_original)
+		return false;
+	*ret = st.st_mtim;
+	*ret_is_touched =
+		st.st_ctim.tv_sec != st.st_mtim.tv_sec || st.st_ctim.tv_nsec != st.st_mtim.tv_nsec;
+	return true;
 }
 
 static int remove_files(int dir, uint64_t first, uint64_t last, const char *suffix)

@@ -4,6 +4,7 @@
 #define BULKHEAD_SUPERVISOR_JOBS_LOADER_WAL_H
 
 #include <stdbool.h>
+#include <time.h>
 
 #include "bulkhead/log/names.h"
 
@@ -25,6 +26,13 @@ void loader_wal_log_retired(const char *dir, const char *name);
 /* Tests that mark, and removes it. */
 bool loader_wal_is_stale(int dir_fd);
 int loader_wal_clear_stale(int dir_fd);
+
+/* Records the time of a graceful stop in the WAL directory, and removes that record at a start. */
+void loader_wal_note_stop(int dir_fd);
+void loader_wal_note_start(int dir_fd);
+/* Returns false if there is no such record, or the directory is a copy. Otherwise it sets the time,
+ * and whether the owner or mode of the files may have been changed since. */
+bool loader_wal_stopped_at(int dir_fd, struct timespec *ret, bool *ret_is_touched);
 
 /* If the WAL holds an incomplete load, removes its files and then that mark. */
 int loader_wal_roll_back(int dir_fd);
