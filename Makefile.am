@@ -62,7 +62,7 @@ include src/libexec/monitor/local.mk
 include src/libexec/relay/local.mk
 include src/libexec/tracer/local.mk
 include src/ctl/local.mk
-include src/maelstrom/local.mk
+include tests/maelstrom/local.mk
 
 include tests/local.mk
 include conf/local.mk
