@@ -5,12 +5,12 @@
  */
 #include "bulkhead/base/colocate.h"
 
-#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
 
 #include "bulkhead/base/buf.h"
+#include "bulkhead/base/num.h"
 #include "bulkhead/base/panic.h"
 
 /* Besides the syntax, these are what a list, a comment or a glob in another syntax would have. */
@@ -105,6 +105,7 @@ static bool is_plain(uint8_t byte)
 static const char *read_literal(const char **at, uint16_t *ret)
 {
 	const char *p = *at;
+	uint8_t byte;
 	if (is_plain((uint8_t)*p)) {
 		*ret = (uint8_t)*p;
 		*at += 1;
@@ -114,10 +115,10 @@ static const char *read_literal(const char **at, uint16_t *ret)
 		return "put a comment on its own line, and separate patterns with spaces";
 	if (*p == ',')
 		return "separate patterns with spaces, and write a comma in a name as \\x2c";
-	if (*p != '\\' || p[1] != 'x' || !isxdigit((uint8_t)p[2]) || !isxdigit((uint8_t)p[3]))
+	if (*p != '\\' || p[1] != 'x' || !num_parse_hex(p + 2, 1, &byte))
 		return "write a byte as \\xHH if it is not printable ASCII, or is meant literally "
 		       "and a backslash or one of " RESERVED;
-	*ret = (uint16_t)strtoul((const char[]){ p[2], p[3], '\0' }, NULL, 16);
+	*ret = byte;
 	*at += 4;
 	return NULL;
 }

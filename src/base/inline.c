@@ -10,6 +10,8 @@
 
 #include <stdbool.h>
 
+#include "bulkhead/base/num.h"
+
 /* As isspace() in the C locale, whatever the locale. */
 static bool is_blank(char c)
 {
@@ -22,24 +24,11 @@ static bool ends_word(char c)
 	return c == ' ' || c == '\t' || c == '\n' || c == '\r';
 }
 
-static int hex_digit(char c)
-{
-	if (c >= '0' && c <= '9')
-		return c - '0';
-	if (c >= 'a' && c <= 'f')
-		return c - 'a' + 10;
-	if (c >= 'A' && c <= 'F')
-		return c - 'A' + 10;
-	return -1;
-}
-
 /* Decodes the escape whose backslash is s[0]; n >= 2 bytes are here. Returns its length. */
 static size_t unescape(const char *s, size_t n, char *out)
 {
-	if (s[1] == 'x' && n >= 4 && hex_digit(s[2]) >= 0 && hex_digit(s[3]) >= 0) {
-		*out = (char)(hex_digit(s[2]) * 16 + hex_digit(s[3]));
+	if (s[1] == 'x' && n >= 4 && num_parse_hex(s + 2, 1, (uint8_t *)out))
 		return 4;
-	}
 	switch (s[1]) {
 	case 'n':
 		*out = '\n';

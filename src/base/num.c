@@ -83,6 +83,22 @@ void num_format_hex(char *dst, const uint8_t *bytes, size_t n)
 	*dst = '\0';
 }
 
+static unsigned int hex_value(char digit)
+{
+	return (unsigned int)(digit <= '9' ? digit - '0' : (digit | 0x20) - 'a' + 10) & 15;
+}
+
+bool num_parse_hex(const char *s, size_t n, uint8_t *out)
+{
+	for (size_t i = 0; i < 2 * n; i++) {
+		if (!isxdigit((unsigned char)s[i]))
+			return false;
+	}
+	for (size_t i = 0; i < n; i++)
+		out[i] = (uint8_t)(hex_value(s[2 * i]) << 4 | hex_value(s[2 * i + 1]));
+	return true;
+}
+
 bool num_parse_ld(const char *s, size_t n, long double *out)
 {
 	char text[NUM_LD_MAX];

@@ -169,8 +169,8 @@ static int run_config(struct operation *op, int argc, char **argv)
 
 		if (len + 2 * bytes >= sizeof(hex))
 			die_usage("the command is too long", "");
-		for (size_t k = 0; k < bytes; k++)
-			len += (size_t)snprintf(hex + len, 3, "%02x", (unsigned char)argv[i][k]);
+		num_format_hex(hex + len, (const uint8_t *)argv[i], bytes);
+		len += 2 * bytes;
 		memset(argv[i], '*', bytes - 1); /* ps would show a password */
 	}
 	list_members(op);

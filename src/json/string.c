@@ -10,16 +10,11 @@ enum { HIGH_SURROGATE = 0xd800, LOW_SURROGATE = 0xdc00, SURROGATES = 0x400 };
 
 static bool read_code_unit(const char *at, const char *end, uint32_t *ret)
 {
-	uint32_t unit = 0;
-	if (end - at < ESCAPE_BYTES_MAX || at[0] != '\\' || at[1] != 'u')
+	uint8_t unit[2];
+	if (end - at < ESCAPE_BYTES_MAX || at[0] != '\\' || at[1] != 'u' ||
+	    !num_parse_hex(at + 2, sizeof(unit), unit))
 		return false;
-	for (unsigned i = 2; i < ESCAPE_BYTES_MAX; i++) {
-		const int lower = at[i] | 0x20;
-		if (!is_digit(at[i]) && (lower < 'a' || lower > 'f'))
-			return false;
-		unit = unit << 4 | (uint32_t)(is_digit(at[i]) ? at[i] - '0' : lower - 'a' + 10);
-	}
-	*ret = unit;
+	*ret = (uint32_t)unit[0] << 8 | unit[1];
 	return true;
 }
 

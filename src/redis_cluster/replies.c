@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "bulkhead/base/hash.h"
+#include "bulkhead/base/num.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/keyspace.h"
 
@@ -23,8 +24,8 @@ struct cluster_id cluster_id_of(const struct topology *t, const char *kind, unsi
 	snprintf(seed, sizeof(seed), "%s %u %s", kind, id, t->settings->cluster_name);
 	hash_sha1(seed, strlen(seed), digest);
 	snprintf(name.text, sizeof(name.text), "%0*u", NAME_ID_DIGITS, id);
-	for (unsigned at = NAME_ID_DIGITS; at < CLUSTER_ID_LEN; at += 2)
-		snprintf(name.text + at, 3, "%02x", digest[at / 2]);
+	num_format_hex(name.text + NAME_ID_DIGITS, digest + NAME_ID_DIGITS / 2,
+		       (CLUSTER_ID_LEN - NAME_ID_DIGITS) / 2);
 	return name;
 }
 

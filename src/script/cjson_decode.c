@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <strings.h>
 
+#include "bulkhead/base/num.h"
 #include "cjson.h"
 
 enum token_type {
@@ -59,26 +60,11 @@ static struct token token_error(const char *at, const char *error)
 
 /* --- strings ---------------------------------------------------------------------------------- */
 
-static int hex_value(char c)
-{
-	if ('0' <= c && c <= '9')
-		return c - '0';
-	if ('a' <= c && c <= 'f')
-		return c - 'a' + 10;
-	return 'A' <= c && c <= 'F' ? c - 'A' + 10 : -1;
-}
-
 /* The code in four digits, or -1; the terminator is no digit, so nothing behind it is read. */
 static int read_code(const char *at)
 {
-	int code = 0;
-	for (int i = 0; i < 4; i++) {
-		int value = hex_value(at[i]);
-		if (value < 0)
-			return -1;
-		code = code << 4 | value;
-	}
-	return code;
+	uint8_t code[2];
+	return num_parse_hex(at, sizeof(code), code) ? code[0] << 8 | code[1] : -1;
 }
 
 static void add_utf8(struct outbuf *out, int code)

@@ -38,6 +38,15 @@ START_TEST(test_hexadecimal)
 
 	num_format_hex(text, bytes, sizeof(bytes));
 	ck_assert_str_eq(text, "000fa0ff");
+
+	uint8_t parsed[sizeof(bytes)];
+
+	ck_assert(num_parse_hex("000fA0Ff and more", sizeof(parsed), parsed));
+	ck_assert(!num_parse_hex("1111111", sizeof(parsed), parsed));
+	ck_assert_mem_eq(parsed, bytes, sizeof(bytes));
+	for (int c = 0; c < 256; c++)
+		ck_assert_int_eq(num_parse_hex((char[]){ '0', (char)c }, 1, parsed),
+				 c != 0 && strchr("0123456789abcdefABCDEF", c));
 }
 END_TEST
 

@@ -30,6 +30,10 @@ size_t num_format_i64(char dst[NUM_I64_MAX], int64_t v);
 /* Writes n bytes as 2n hexadecimal digits, in small letters, and a terminator. */
 void num_format_hex(char *dst, const uint8_t *bytes, size_t n);
 
+/* Parses the first 2n characters of `s` as hexadecimal digits of either case, into n bytes. It
+ * reads nothing behind the first other character, so a terminated text may be shorter. */
+bool num_parse_hex(const char *s, size_t n, uint8_t *out);
+
 /*
  * Parses a floating point number as INCRBYFLOAT does: everything strtold() takes (hexadecimal and
  * infinities too), but no leading blank, nothing behind it, no NaN, no overflow or underflow to

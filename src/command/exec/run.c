@@ -7,6 +7,7 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/mem.h"
+#include "bulkhead/base/num.h"
 #include "bulkhead/command/observer.h"
 #include "bulkhead/command/overtaken.h"
 #include "bulkhead/resp/writer.h"
@@ -16,7 +17,7 @@
 #include "exec/remote.h"
 #include "generic/scope.h"
 
-enum { KEYS_ON_STACK = 16, DIGEST_DIGITS = 40 };
+enum { KEYS_ON_STACK = 16, DIGEST_BYTES = 20 };
 
 static const struct exec_observer *observer;
 static uint64_t observed_tx = UINT64_MAX; /* its tx.begun_id */
@@ -82,13 +83,13 @@ bool command_run_on_others(struct exec *x)
 	return true;
 }
 
-static void add_digest(uint8_t sum[DIGEST_DIGITS], const struct buf *part)
+static void add_digest(uint8_t sum[DIGEST_BYTES], const struct buf *part)
 {
-	static const char hex[] = "0123456789abcdef";
-	for (unsigned i = 0; i < DIGEST_DIGITS && i + 1 < part->len; i++) {
-		const char *digit = memchr(hex, part->data[i + 1], sizeof(hex) - 1);
-		sum[i] ^= digit ? (uint8_t)(digit - hex) : 0;
-	}
+	uint8_t digest[DIGEST_BYTES];
+	if (part->len <= 2 * sizeof(digest) || !num_parse_hex(part->data + 1, DIGEST_BYTES, digest))
+		return;
+	for (unsigned i = 0; i < DIGEST_BYTES; i++)
+		sum[i] ^= digest[i];
 }
 
 /* The parts of all shards as one reply. */
@@ -96,7 +97,7 @@ struct parts {
 	struct buf elements;
 	int64_t sum;
 	uint64_t count;
-	uint8_t digest[DIGEST_DIGITS];
+	uint8_t digest[DIGEST_BYTES];
 };
 
 /* The names are the same in all parts, and so as long; the counts behind them add up. */
@@ -137,8 +138,7 @@ static void add_part(struct parts *p, const struct command *cmd, const struct bu
 
 static void reply_parts(struct exec *y, const struct parts *p, const struct buf *last)
 {
-	static const char hex[] = "0123456789abcdef";
-	char text[DIGEST_DIGITS + 1] = { 0 };
+	char text[2 * DIGEST_BYTES + 1];
 	switch ((enum merge_how)y->cmd->merge) {
 	case MERGE_SUM:
 		resp_write_int(y->reply, p->sum);
@@ -149,8 +149,7 @@ static void reply_parts(struct exec *y, const struct parts *p, const struct buf 
 		buf_append(y->reply, p->elements.data, p->elements.len);
 		break;
 	case MERGE_DIGEST:
-		for (unsigned i = 0; i < DIGEST_DIGITS; i++)
-			text[i] = hex[p->digest[i]];
+		num_format_hex(text, p->digest, DIGEST_BYTES);
 		resp_write_simple(y->reply, text);
 		break;
 	default:

@@ -25,13 +25,8 @@ static void read_text(const struct arg *a, char text[NUMBER_TEXT_MAX])
 
 static void write_digest(struct buf *out, const uint8_t digest[KEYSPACE_DIGEST_BYTES])
 {
-	static const char hex[] = "0123456789abcdef";
 	char text[2 * KEYSPACE_DIGEST_BYTES + 1];
-	for (size_t i = 0; i < KEYSPACE_DIGEST_BYTES; i++) {
-		text[2 * i] = hex[digest[i] >> 4];
-		text[2 * i + 1] = hex[digest[i] & 15];
-	}
-	text[sizeof(text) - 1] = '\0';
+	num_format_hex(text, digest, KEYSPACE_DIGEST_BYTES);
 	resp_write_simple(out, text);
 }
 

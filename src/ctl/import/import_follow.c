@@ -88,24 +88,15 @@ struct source {
 
 /* ---- the URL ---- */
 
-static int hex(char c)
-{
-	const char *digits = "0123456789abcdef", *at = c ? strchr(digits, c | 0x20) : NULL;
-
-	return at ? (int)(at - digits) : -1;
-}
-
 static void decode(char *s)
 {
 	char *out = s;
 
-	for (; *s; s++) {
-		if (*s == '%' && hex(s[1]) >= 0 && hex(s[2]) >= 0) {
-			*out++ = (char)(16 * hex(s[1]) + hex(s[2]));
+	for (; *s; s++, out++) {
+		if (*s == '%' && num_parse_hex(s + 1, 1, (uint8_t *)out))
 			s += 2;
-		} else {
-			*out++ = *s;
-		}
+		else
+			*out = *s;
 	}
 	*out = '\0';
 }

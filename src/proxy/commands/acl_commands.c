@@ -5,6 +5,7 @@
 
 #include "bulkhead/base/glob.h"
 #include "bulkhead/base/mem.h"
+#include "bulkhead/base/num.h"
 #include "bulkhead/base/rand.h"
 #include "bulkhead/command/permission.h"
 #include "bulkhead/ipc/users.h"
@@ -164,7 +165,7 @@ void proxy_acl_genpass(struct client *c, uint32_t argc, const struct arg *argv)
 {
 	int64_t bits = GENPASS_BITS;
 	uint8_t random[GENPASS_BITS_MAX / 8];
-	char digits[GENPASS_BITS_MAX / 4];
+	char digits[GENPASS_BITS_MAX / 4 + 1];
 	if (argc > 3) {
 		reply_wrong_subcommand(c, "ACL", &argv[1]);
 		return;
@@ -181,8 +182,7 @@ void proxy_acl_genpass(struct client *c, uint32_t argc, const struct arg *argv)
 	}
 	size_t n = ((size_t)bits + 3) / 4;
 	rand_bytes(random, (n + 1) / 2);
-	for (size_t i = 0; i < n; i++)
-		digits[i] = "0123456789abcdef"[random[i / 2] >> (i % 2 ? 0 : 4) & 15];
+	num_format_hex(digits, random, (n + 1) / 2);
 	resp_write_bulk(client_reply(c), digits, n);
 	client_reply_end(c);
 	explicit_bzero(random, sizeof(random));

@@ -9,6 +9,7 @@
 
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
+#include "bulkhead/base/num.h"
 #include "bulkhead/command/transaction.h"
 #include "bulkhead/resp/writer.h"
 #include "proxy.h"
@@ -280,24 +281,18 @@ static bool merge_counts(const struct pending *p, struct buf *out)
 /* Exclusive or of the shards' digests, each "+" and 40 hex digits. */
 static bool merge_digest(const struct pending *p, struct buf *out)
 {
-	enum { DIGITS = 40 };
-	static const char hex[] = "0123456789abcdef";
-	unsigned char sum[DIGITS] = { 0 };
-	char text[DIGITS + 1];
+	enum { BYTES = 20 };
+	uint8_t sum[BYTES] = { 0 }, digest[BYTES];
+	char text[2 * BYTES + 1];
 	for (unsigned i = 0; i < p->parts_total; i++) {
 		const struct buf *r = &p->parts[i].reply;
-		if (r->len < DIGITS + 1 || r->data[0] != '+')
+		if (r->len < sizeof(text) || r->data[0] != '+' ||
+		    !num_parse_hex(r->data + 1, BYTES, digest))
 			return false;
-		for (unsigned j = 0; j < DIGITS; j++) {
-			const char *digit = memchr(hex, r->data[1 + j], sizeof(hex) - 1);
-			if (!digit)
-				return false;
-			sum[j] = (unsigned char)(sum[j] ^ (digit - hex));
-		}
+		for (unsigned j = 0; j < BYTES; j++)
+			sum[j] ^= digest[j];
 	}
-	for (unsigned j = 0; j < DIGITS; j++)
-		text[j] = hex[sum[j]];
-	text[DIGITS] = 0;
+	num_format_hex(text, sum, BYTES);
 	resp_write_simple(out, text);
 	return true;
 }

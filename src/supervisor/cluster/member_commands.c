@@ -61,14 +61,13 @@ static const char *refuse_setting(const struct settings *s, enum settings_id id)
 /* Returns the number of words, which point into `bytes`, or 0 if the text is malformed. */
 static size_t decode_words(const char *hex, char *bytes, struct settings_text *words)
 {
-	static const char digits[] = "0123456789abcdef";
 	size_t count = 0, begin = 0, len = 0;
 
-	if (*hex++ != ADMIN_SECRET_MARK[0] || strlen(hex) % 2 != 0 || hex[strspn(hex, digits)])
+	if (*hex++ != ADMIN_SECRET_MARK[0])
 		return 0;
 	for (; *hex; hex += 2) {
-		bytes[len++] = (char)((strchr(digits, hex[0]) - digits) << 4 |
-				      (strchr(digits, hex[1]) - digits));
+		if (!num_parse_hex(hex, 1, (uint8_t *)&bytes[len++]))
+			return 0;
 		if (bytes[len - 1] == '\0') {
 			words[count++] = (struct settings_text){ bytes + begin, len - 1 - begin };
 			begin = len;

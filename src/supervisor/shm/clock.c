@@ -8,6 +8,7 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/log.h"
+#include "bulkhead/base/num.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/base/rand.h"
 
@@ -34,14 +35,12 @@ static int64_t system_offset_us(void)
 
 static void begin_run(struct clockpage *page)
 {
-	static const char hex[] = "0123456789abcdef";
 	uint8_t id[sizeof(page->run_id) / 2];
+	char digits[sizeof(page->run_id) + 1];
 
 	rand_bytes(id, sizeof(id));
-	for (size_t i = 0; i < sizeof(id); i++) {
-		page->run_id[2 * i] = (uint8_t)hex[id[i] >> 4];
-		page->run_id[2 * i + 1] = (uint8_t)hex[id[i] & 15];
-	}
+	num_format_hex(digits, id, sizeof(id));
+	memcpy(page->run_id, digits, sizeof(page->run_id));
 	page->started_mono_ms = clock_mono_ms();
 	page->node_started_ms = clock_real_ms();
 	page->shutdown.is_final = page->shutdown.is_waiting = page->shutdown.until_ms = 0;

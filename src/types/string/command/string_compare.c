@@ -1,5 +1,6 @@
 /* Strings compared with a value or by their digests: DIGEST, DELEX, DELIFEQ, and SET's IFEQ, IFNE,
  * IFDEQ and IFDNE. A digest is XXH3's, as 16 hexadecimal digits. */
+#include <endian.h>
 #include <string.h>
 
 #include "bulkhead/base/hash.h"
@@ -20,8 +21,7 @@ static uint64_t digest_of(const struct entry *e)
 
 void run_digest(struct exec *x)
 {
-	static const char hex[] = "0123456789abcdef";
-	char text[DIGEST_DIGITS];
+	char text[DIGEST_DIGITS + 1];
 	struct key k;
 	exec_key(x, 1, &k);
 	const struct entry *e = exec_lookup(x, &k);
@@ -31,38 +31,23 @@ void run_digest(struct exec *x)
 		resp_write_nil(x->reply, x->resp);
 		return;
 	}
-	uint64_t digest = digest_of(e);
-	for (unsigned i = 0; i < DIGEST_DIGITS; i++)
-		text[i] = hex[digest >> 4 * (DIGEST_DIGITS - 1 - i) & 15];
-	resp_write_bulk(x->reply, text, sizeof(text));
+	const uint64_t digest = htobe64(digest_of(e));
+	num_format_hex(text, (const uint8_t *)&digest, sizeof(digest));
+	resp_write_bulk(x->reply, text, DIGEST_DIGITS);
 }
 
 /* ---- conditions ---- */
 
-static int digit_of(char c)
-{
-	if (c >= '0' && c <= '9')
-		return c - '0';
-	c |= 0x20;
-	return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
-
 static bool read_digest(struct exec *x, const struct arg *a, uint64_t *ret)
 {
-	char text[DIGEST_DIGITS];
-	uint64_t digest = 0;
-	int digit = a->len == sizeof(text) ? 0 : -1;
-	if (digit == 0)
-		memcpy(text, a->ptr, sizeof(text));
-	for (unsigned i = 0; digit >= 0 && i < DIGEST_DIGITS; i++) {
-		digit = digit_of(text[i]);
-		digest = digest << 4 | (uint64_t)(digit & 15);
-	}
-	if (digit < 0)
+	uint64_t digest;
+	if (a->len != DIGEST_DIGITS ||
+	    !num_parse_hex((const char *)a->ptr, sizeof(digest), (uint8_t *)&digest)) {
 		exec_error(x, "ERR must be exactly 16 hexadecimal characters");
-	else
-		*ret = digest;
-	return digit >= 0;
+		return false;
+	}
+	*ret = be64toh(digest);
+	return true;
 }
 
 bool string_compare_option(struct exec *x, uint32_t *i, struct string_condition *ret)
