@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "bulkhead/base/io.h"
+
 bool lines_next(const char **pos, const char *end, struct text_line *line)
 {
 	const char *at = *pos;
@@ -40,7 +42,23 @@ const char *lines_find_invisible(const char *text)
 	return strchr(text, '\r') ? "contains a carriage return" : NULL;
 }
 
-bool lines_are_utf16(const char *text, size_t len)
+const char *lines_check_encoding(const char *text, size_t len)
 {
-	return len >= 2 && (memcmp(text, "\xff\xfe", 2) == 0 || memcmp(text, "\xfe\xff", 2) == 0);
+	if (len >= 2 && (memcmp(text, "\xff\xfe", 2) == 0 || memcmp(text, "\xfe\xff", 2) == 0))
+		return "it is encoded in UTF-16; save it as UTF-8";
+	return NULL;
+}
+
+const char *lines_read_file(const char *path, size_t size_max, struct buf *text)
+{
+	const int err = io_read_file(path, size_max, text);
+	const char *cause = err != 0 ? strerror(-err) : lines_check_encoding(text->data, text->len);
+	const size_t dropped = cause ? text->len : lines_bom_len(text->data, text->len);
+
+	if (dropped > 0) {
+		text->len -= dropped;
+		memmove(text->data, text->data + dropped, text->len);
+		explicit_bzero(text->data + text->len, dropped); /* the file may hold secrets */
+	}
+	return cause;
 }

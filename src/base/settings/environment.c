@@ -104,22 +104,21 @@ static void refuse_typo(const struct variable *v, struct buf *errors)
 /* Returns the file's one line, terminated, in `text`; or NULL with a reason. */
 static const char *read_value(const char *path, struct buf *text, char *reason)
 {
-	size_t begin, end;
+	size_t end;
 
 	if (!settings_read_file(path, text, reason))
 		return NULL;
 	buf_append(text, "", 1);
 	end = text->len - 1;
-	begin = lines_bom_len(text->data, end);
-	while (end > begin && (text->data[end - 1] == '\n' || text->data[end - 1] == '\r'))
+	while (end > 0 && (text->data[end - 1] == '\n' || text->data[end - 1] == '\r'))
 		end--;
 	text->data[end] = '\0';
-	if (end == begin)
+	if (end == 0)
 		settings_refuse(reason, "is empty");
 	else if (strcspn(text->data, "\r\n") != end)
 		settings_refuse(reason, "must hold one line of text");
 	else
-		return text->data + begin;
+		return text->data;
 	return NULL;
 }
 

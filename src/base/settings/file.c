@@ -21,7 +21,6 @@
 #include <strings.h>
 #include <sys/stat.h>
 
-#include "bulkhead/base/io.h"
 #include "bulkhead/base/lines.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/password_note.h"
@@ -338,17 +337,14 @@ bool settings_parse_text(struct settings *s, const char *source, const char *tex
 
 bool settings_read_file(const char *path, struct buf *text, char reason[SETTINGS_REASON_MAX])
 {
+	const char *cause;
 	struct stat st;
-	int error;
 
 	/* A pipe could be read once, but SIGHUP reads again, and CONFIG REWRITE writes. */
 	if (stat(path, &st) == 0 && !S_ISREG(st.st_mode))
 		return settings_refuse(reason, "is not a regular file");
-	error = io_read_file(path, SETTINGS_FILE_MAX, text);
-	if (error != 0)
-		return settings_refuse(reason, "cannot be read: %s", strerror(-error));
-	return !lines_are_utf16(text->data, text->len) ||
-	       settings_refuse(reason, "is encoded in UTF-16; save it as UTF-8");
+	cause = lines_read_file(path, SETTINGS_FILE_MAX, text);
+	return !cause || settings_refuse(reason, "cannot be read: %s", cause);
 }
 
 void settings_wipe_buf(struct buf *text)

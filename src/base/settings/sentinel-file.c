@@ -221,7 +221,7 @@ static bool split_directive(const struct settings_words *w, struct directive *re
 static void each_directive(struct sentinel_parse *r, const struct buf *text,
 			   void (*take)(struct sentinel_parse *r, const struct directive *d))
 {
-	const char *pos = text->data + lines_bom_len(text->data, text->len), *name;
+	const char *pos = text->data, *name;
 	struct text_line line;
 
 	for (r->p.line = 1; lines_next(&pos, text->data + text->len, &line); r->p.line++) {

@@ -7,7 +7,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "bulkhead/base/io.h"
 #include "bulkhead/base/lines.h"
 
 #define DEFAULT_PROFILE "default"
@@ -122,7 +121,7 @@ static bool is_section_of(struct span line, const char *profile)
 
 static void scan_file(const struct buf *text, const char *profile, struct scan *s)
 {
-	const char *pos = text->data + lines_bom_len(text->data, text->len);
+	const char *pos = text->data;
 	struct profile *current = &s->unnamed;
 	struct text_line raw;
 
@@ -207,8 +206,6 @@ static bool parse_file(const struct buf *text, const char *path, struct aws_keys
 	const struct profile *p;
 	struct scan s = { 0 };
 
-	if (lines_are_utf16(text->data, text->len))
-		return aws_refuse(error, "%.300s is UTF-16; save it as UTF-8", path);
 	scan_file(text, name, &s);
 	p = choose(&s, is_explicit);
 	if (!p)
@@ -227,7 +224,7 @@ bool aws_keys_are_in(const char *path)
 	struct scan s = { 0 };
 
 	buf_reserve(&text, 0);
-	if (io_read_file(path, FILE_BYTES_MAX, &text) == 0)
+	if (!lines_read_file(path, FILE_BYTES_MAX, &text))
 		scan_file(&text, profile_name(), &s);
 	explicit_bzero(text.data, text.len);
 	buf_free(&text);
@@ -237,14 +234,14 @@ bool aws_keys_are_in(const char *path)
 bool aws_keys_read(const char *path, struct aws_keys *out, char error[AWS_ERROR_MAX])
 {
 	struct buf text = { 0 };
+	const char *cause;
 	bool is_good;
-	int err;
 
 	buf_reserve(&text, 0);
-	err = io_read_file(path, FILE_BYTES_MAX, &text);
-	is_good = err == 0 ? parse_file(&text, path, out, error)
-			   : aws_refuse(error, "cannot read the credentials in %.300s: %s", path,
-					strerror(-err));
+	cause = lines_read_file(path, FILE_BYTES_MAX, &text);
+	is_good =
+		cause ? aws_refuse(error, "cannot read the credentials in %.300s: %s", path, cause)
+		      : parse_file(&text, path, out, error);
 	explicit_bzero(text.data, text.len);
 	buf_free(&text);
 	return is_good;

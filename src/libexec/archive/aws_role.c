@@ -9,7 +9,6 @@
 #include <string.h>
 #include <sysexits.h>
 
-#include "bulkhead/base/io.h"
 #include "bulkhead/base/lines.h"
 #include "bulkhead/base/panic.h"
 #include "http.h"
@@ -47,7 +46,7 @@ static void exchange_fini(struct exchange *x)
 static const char *trim_token(struct exchange *x, const char *source)
 {
 	buf_append(&x->token, "", 1);
-	char *at = x->token.data + lines_bom_len(x->token.data, x->token.len);
+	char *at = x->token.data;
 	char *end = x->token.data + x->token.len - 1;
 
 	while (at < end && isspace((unsigned char)*at))
@@ -66,11 +65,11 @@ static const char *trim_token(struct exchange *x, const char *source)
 
 static const char *read_token(struct exchange *x, const char *path)
 {
-	const int err = io_read_file(path, TEXT_BYTES_MAX, &x->token);
+	const char *cause = lines_read_file(path, TEXT_BYTES_MAX, &x->token);
 
-	if (err == 0)
+	if (!cause)
 		return trim_token(x, path);
-	aws_refuse(x->grant->error, "cannot read the token in %.300s: %s", path, strerror(-err));
+	aws_refuse(x->grant->error, "cannot read the token in %.300s: %s", path, cause);
 	return NULL;
 }
 

@@ -8,7 +8,6 @@
 #include <string.h>
 #include <sysexits.h>
 
-#include "bulkhead/base/io.h"
 #include "bulkhead/base/lines.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
@@ -35,13 +34,13 @@ static size_t keep_response(char *data, size_t size, size_t n, void *arg)
 static const char *read_headers(void)
 {
 	struct buf text = { 0 };
-	const int err = headers_path[0] ? io_read_file(headers_path, HEADERS_BYTES_MAX, &text) : 0;
-	const char *why = err != 0 ? strerror(-err) : NULL;
+	const char *why =
+		headers_path[0] ? lines_read_file(headers_path, HEADERS_BYTES_MAX, &text) : NULL;
 	struct curl_slist *list = curl_slist_append(NULL, "Content-Type: application/json");
 
 	list = curl_slist_append(list, "Expect:");
 	buf_append(&text, "", 1);
-	char *rest = text.data + lines_bom_len(text.data, text.len);
+	char *rest = text.data;
 
 	for (const char *line; (line = strsep(&rest, "\r\n"));) {
 		line += strspn(line, " \t");

@@ -111,7 +111,7 @@ static bool find_note(const struct buf *lines, struct note *note)
 {
 	if (lines->len == 0)
 		return false;
-	const char *at = lines->data + lines_bom_len(lines->data, lines->len);
+	const char *at = lines->data;
 	struct text_line line;
 
 	while (lines_next(&at, lines->data + lines->len, &line)) {

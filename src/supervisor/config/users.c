@@ -7,7 +7,6 @@
 #include <string.h>
 #include <strings.h>
 
-#include "bulkhead/base/io.h"
 #include "bulkhead/base/lines.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/password_note.h"
@@ -427,13 +426,9 @@ static int take_origin(struct load *l, const struct text_line *line)
 
 static void take_lines(struct load *l, const struct buf *text, bool is_acl_file)
 {
-	const char *at = text->data + lines_bom_len(text->data, text->len);
+	const char *at = text->data;
 	struct text_line line;
 
-	if (lines_are_utf16(text->data, text->len)) {
-		blame(l, 1, "the file is encoded in UTF-16; save it as UTF-8");
-		return;
-	}
 	for (int number = 1; lines_next(&at, text->data + text->len, &line); number++) {
 		if (password_note_value(&line))
 			continue;
@@ -487,15 +482,14 @@ static bool read_acl_file(const char *file, const char *dir, struct buf *text, s
 {
 	char path[PATH_MAX];
 	bool is_relative = dir && file[0] != '/';
-	int err;
+	const char *cause;
 
 	snprintf(path, sizeof(path), "%s%s%s", is_relative ? dir : "", is_relative ? "/" : "",
 		 file);
-	err = io_read_file(path, ACL_TEXT_MAX, text);
-	if (err != 0)
-		buf_printf(errors, "Error loading ACLs, opening file '%s': %s", file,
-			   strerror(-err));
-	return err == 0;
+	cause = lines_read_file(path, ACL_TEXT_MAX, text);
+	if (cause)
+		buf_printf(errors, "Error loading ACLs, opening file '%s': %s", file, cause);
+	return !cause;
 }
 
 bool users_load(struct settings *s, const char *source, const struct buf *lines, const char *dir,

@@ -31,8 +31,10 @@ static const char *read_secret(int fd, char secret[CREDENTIALS_SECRET_MAX + 1])
 	n = read(fd, secret, CREDENTIALS_SECRET_MAX);
 	if (n < 0)
 		return strerror(errno);
-	if (lines_are_utf16(secret, (size_t)n))
-		return "the file is UTF-16; save it as UTF-8";
+	const char *cause = lines_check_encoding(secret, (size_t)n);
+
+	if (cause)
+		return cause;
 	while (n > 0 && (secret[n - 1] == '\n' || secret[n - 1] == '\r'))
 		n--;
 	secret[n] = '\0';
