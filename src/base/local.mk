@@ -8,6 +8,7 @@ src_base_libbase_a_SOURCES = \
 	include/bulkhead/base/bytes.h \
 	include/bulkhead/base/clock.h \
 	include/bulkhead/base/cluster_mode.h \
+	include/bulkhead/base/cmdline.h \
 	include/bulkhead/base/colocate.def \
 	include/bulkhead/base/colocate.h \
 	include/bulkhead/base/commit.h \
@@ -53,6 +54,7 @@ src_base_libbase_a_SOURCES = \
 	src/base/bits.c \
 	src/base/buf.c \
 	src/base/clock.c \
+	src/base/cmdline.c \
 	src/base/colocate.c \
 	src/base/commit.c \
 	src/base/crc.c \

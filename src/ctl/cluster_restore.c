@@ -33,6 +33,11 @@ static const char usage[] =
 
 enum { ARGUMENTS_MAX = 32, NO_SERVER = -1 };
 
+static bool is_option(const char *word, const char *name)
+{
+	return strcspn(word, "=") == strlen(name) && strncmp(word, name, strlen(name)) == 0;
+}
+
 static bool are_options_good(int argc, char **argv)
 {
 	unsigned sources = 0, times = 0;
@@ -40,8 +45,8 @@ static bool are_options_good(int argc, char **argv)
 	for (int i = 1; i < argc; i++) {
 		if (strcmp(argv[i], "--list") == 0)
 			return false;
-		sources += strcmp(argv[i], "--from") == 0 || strcmp(argv[i], "--empty") == 0;
-		times += strcmp(argv[i], "--to-time") == 0;
+		sources += is_option(argv[i], "--from") || is_option(argv[i], "--empty");
+		times += is_option(argv[i], "--to-time");
 	}
 	return sources == 1 && times == 1 && argc <= ARGUMENTS_MAX;
 }

@@ -16,6 +16,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "bulkhead/base/cmdline.h"
 #include "bulkhead/base/io.h"
 #include "bulkhead/base/newfile.h"
 #include "bulkhead/ipc/export.h"
@@ -335,23 +336,16 @@ static int write_file(const struct control_place *place, const char *path)
 /* Returns the file's name, or NULL if the arguments are invalid. */
 static const char *parse(int argc, char **argv)
 {
-	static const char joined[] = "--format=";
 	const char *path = NULL, *format = "redis";
+	const struct cmdline_option options[] = {
+		{ "format", .text = &format },
+		{ "partial", .flag = &may_be_partial },
+		{ "accept-data-loss", .flag = &accepts_loss },
+		{ 0 },
+	};
 
-	for (int i = 1; i < argc; i++) {
-		if (strcmp(argv[i], "--format") == 0 && i + 1 < argc)
-			format = argv[++i];
-		else if (strncmp(argv[i], joined, strlen(joined)) == 0)
-			format = argv[i] + strlen(joined);
-		else if (strcmp(argv[i], "--partial") == 0)
-			may_be_partial = true;
-		else if (strcmp(argv[i], "--accept-data-loss") == 0)
-			accepts_loss = true;
-		else if (path || (argv[i][0] == '-' && argv[i][1]))
-			return NULL;
-		else
-			path = argv[i];
-	}
+	if (cmdline_parse(argc, argv, options, &path))
+		return NULL;
 	is_for_valkey = strcmp(format, "valkey") == 0;
 	return is_for_valkey || strcmp(format, "redis") == 0 ? path : NULL;
 }

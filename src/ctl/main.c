@@ -168,27 +168,17 @@ static int run_version(const struct control_place *place, int argc, char **argv)
 	return 1;
 }
 
-static bool has_word(int argc, char **argv, const char *word)
-{
-	for (int i = 0; i < argc; i++) {
-		if (strcmp(argv[i], word) == 0)
-			return true;
-	}
-	return false;
-}
-
 /* It needs libcurl, and this program does not. It never writes to the default directory. */
 static int run_restore(const struct control_place *place, int argc, char **argv)
 {
-	char *args[32] = { (char *)"bulkhead-archiver" };
+	char *args[32] = { (char *)"bulkhead-archiver", argv[0], (char *)"--dir",
+			   (char *)place->dir };
 
 	if (argc + 4 > (int)(sizeof(args) / sizeof(args[0])))
 		die_usage("too many options", "");
-	memcpy(args + 1, argv, (size_t)argc * sizeof(*argv));
-	if (place->is_dir_given && !has_word(argc, argv, "--dir")) {
-		args[argc + 1] = (char *)"--dir";
-		args[argc + 2] = (char *)place->dir;
-	}
+	/* A --dir after the command comes later, and so replaces one before the command.
+	 * The copy includes the NULL that ends argv. */
+	memcpy(args + (place->is_dir_given ? 4 : 2), argv + 1, (size_t)argc * sizeof(*argv));
 	program_exec(args);
 	fprintf(stderr, "bulkheadctl: cannot run %s: %m\n", args[0]);
 	return EX_OSFILE;

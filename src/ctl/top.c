@@ -12,7 +12,7 @@
 #include <termios.h>
 #include <unistd.h>
 
-#include "bulkhead/base/num.h"
+#include "bulkhead/base/cmdline.h"
 
 #include "top_frame.h"
 
@@ -39,21 +39,21 @@ static struct termios saved_terminal;
 
 static bool parse_options(int argc, char **argv, struct options *ret)
 {
-	*ret = (struct options){ .interval_ms = 1000,
-				 .count = !isatty(STDIN_FILENO) || !isatty(STDOUT_FILENO) };
-	for (int i = 1; i < argc; i += 2) {
-		const char *value = i + 1 < argc ? argv[i + 1] : "";
-		char *end;
-		double seconds = strtod(value, &end);
+	const char *interval = "1";
+	const struct cmdline_option options[] = {
+		{ "interval", .text = &interval },
+		{ "count", .number = &ret->count, .min = 1, .max = UINT64_MAX },
+		{ 0 },
+	};
+	char *end;
 
-		if (strcmp(argv[i], "--interval") == 0 && !*end && seconds >= 0.1 &&
-		    seconds <= 3600)
-			ret->interval_ms = (int)lround(seconds * 1000);
-		else if (strcmp(argv[i], "--count") != 0 ||
-			 !num_parse_u64(value, strlen(value), &ret->count) || ret->count == 0)
-			return false;
-	}
-	return true;
+	ret->count = !isatty(STDIN_FILENO) || !isatty(STDOUT_FILENO);
+	if (cmdline_parse(argc, argv, options, NULL))
+		return false;
+	const double seconds = strtod(interval, &end);
+
+	ret->interval_ms = (int)lround(seconds * 1000);
+	return !*end && seconds >= 0.1 && seconds <= 3600;
 }
 
 /* Takes over the connection `fd`. Returns an exit code. */

@@ -11,6 +11,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "bulkhead/base/cmdline.h"
 #include "program.h"
 
 static const char usage[] =
@@ -36,14 +37,20 @@ static int remove_entry(const char *path, const struct stat *st, int type, struc
 /* --list would succeed without restoring anything, and --dir is this command's to choose. */
 static bool are_options_good(int argc, char **argv)
 {
-	bool has_archive = false;
+	const char *from = NULL, *other;
+	const struct cmdline_option options[] = {
+		{ "from", .text = &from },
+		{ "to-time", .text = &other },
+		{ "history", .text = &other },
+		{ "endpoint", .text = &other },
+		{ "region", .text = &other },
+		{ "credentials", .text = &other },
+		{ "jobs", .text = &other },
+		{ "retries", .text = &other },
+		{ 0 },
+	};
 
-	for (int i = 1; i < argc; i += 2) {
-		if (strcmp(argv[i], "--list") == 0 || strcmp(argv[i], "--dir") == 0)
-			return false;
-		has_archive |= strcmp(argv[i], "--from") == 0;
-	}
-	return has_archive && argc % 2 == 1 && argc <= ARGUMENTS_MAX;
+	return !cmdline_parse(argc, argv, options, NULL) && from && argc <= ARGUMENTS_MAX;
 }
 
 static int restore_and_load(char *dir, int argc, char **argv)

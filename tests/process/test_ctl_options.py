@@ -50,6 +50,21 @@ def test_bad_options(ctl, words, why):
     assert done.returncode == 64 and done.stderr.startswith(f"bulkheadctl: {why}")
 
 
+@pytest.mark.parametrize("words", [
+    "import dump.rdb --flus", "import dump.rdb --flush --accept", "import dump.rdb --flush=no", "import dump.rdb -f",
+    "import dump.rdb --db", "import dump.rdb --db -1", "import dump.rdb --db 2147483648", "import a b", "import -- a b",
+    "import dump.rdb --insecure", "import dump.rdb --sni x", "import --from rediss://127.0.0.1:1 --cacert=",
+    "import --fro=redis://:secret@127.0.0.1:1", "export a.rdb --accept-data", "export a.rdb --format",
+    "top --count 0", "top --interval 0", "top 1", "shadow --listen 1 --primary 2", "shadow --json=yes",
+    "restore --from a --dir b --accept", "restore --from a --dir b --empty", "restore --from a --dir",
+    "verify-backup --from a --dir=b --jobs=1", "verify-backup --from a --accept-data-loss",
+    "cluster restore --to-time 1 --empty --from=a"])
+def test_abbreviations_and_other_mistakes_are_refused(ctl, tmp_path, words):
+    done = ctl(*words.split(), cwd=tmp_path)
+    assert done.returncode == 64 and "usage: bulkheadctl" in done.stderr and "secret@" not in done.stderr
+    assert not list(tmp_path.iterdir())
+
+
 def complete(line):
     """What Tab offers after `bulkheadctl LINE`."""
     script = """source "$1"; shift; COMP_WORDS=("$@") COMP_CWORD=$(($# - 1))

@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "bulkhead/base/clock.h"
-#include "bulkhead/base/num.h"
+#include "bulkhead/base/cmdline.h"
 #include "import/import-local.h"
 #include "usage.h"
 
@@ -172,47 +172,50 @@ struct arguments {
 
 static void parse(struct import *im, struct arguments *a, int argc, char **argv)
 {
-	uint64_t db;
+	uint64_t db = UINT64_MAX;
+	bool wants_help = false, is_replica = false;
+	const char *from = NULL;
+	const struct cmdline_option options[] = {
+		{ "help", .flag = &wants_help },
+		{ "from", .text = &from },
+		{ "until-synced", .flag = &im->until_synced },
+		{ "replace", .flag = &im->replaces },
+		{ "flush", .flag = &im->flushes },
+		{ "accept-data-loss", .flag = &im->accepts_loss },
+		{ "db", .number = &db, .max = INT32_MAX },
+		{ "cacert", .text = &im->tls.paths[CREDENTIAL_CA] },
+		{ "cacertdir", .text = &im->tls.paths[CREDENTIAL_CA_DIR] },
+		{ "cert", .text = &im->tls.paths[CREDENTIAL_CERT] },
+		{ "key", .text = &im->tls.paths[CREDENTIAL_KEY] },
+		{ "sni", .text = &im->tls.sni },
+		{ "insecure", .flag = &im->tls.is_insecure },
+		/* Only the supervisor gives these three. */
+		{ "startup", .flag = &im->is_startup },
+		{ "replica", .flag = &is_replica },
+		{ "await-wal", .flag = &im->awaits_wal },
+		{ 0 },
+	};
+	const char *error = cmdline_parse(argc, argv, options, &a->path);
+	bool has_tls_options = im->tls.is_insecure;
 
-	for (int i = 1; i < argc; i++) {
-		const char *arg = argv[i];
-		const bool has_value = i + 1 < argc;
-
-		if (import_tls_take_option(&im->tls, argc, argv, &i))
-			continue;
-		if (strcmp(arg, "--help") == 0) {
-			fputs(usage, stdout);
-			exit(0);
-		} else if (strcmp(arg, "--replace") == 0) {
-			im->replaces = true;
-		} else if (strcmp(arg, "--flush") == 0) {
-			im->flushes = true;
-		} else if (strcmp(arg, "--accept-data-loss") == 0) {
-			im->accepts_loss = true;
-		} else if (strcmp(arg, "--startup") == 0) {
-			im->is_startup = true;
-		} else if (strcmp(arg, "--replica") == 0) {
-			a->from = import_replica_begin(im);
-		} else if (strcmp(arg, "--await-wal") == 0) {
-			im->awaits_wal = true;
-		} else if (strcmp(arg, "--until-synced") == 0) {
-			im->until_synced = true;
-		} else if (strcmp(arg, "--from") == 0 && has_value) {
-			a->from = argv[++i];
-		} else if (strcmp(arg, "--db") == 0 && has_value) {
-			if (!num_parse_u64(argv[i + 1], strlen(argv[i + 1]), &db) || db > INT32_MAX)
-				die_usage("invalid database number: ", argv[i + 1]);
-			im->only_db = (int64_t)db;
-			i++;
-		} else if ((arg[0] == '-' && arg[1]) || a->path) {
-			die_usage("unknown argument: ", arg);
-		} else {
-			a->path = arg;
-		}
+	if (error)
+		die_usage(error, "");
+	if (wants_help) {
+		fputs(usage, stdout);
+		exit(0);
 	}
+	/* Every text but --from is for TLS. An empty one, as an unset shell variable gives, must
+	 * not select the default CAs or name. */
+	for (const struct cmdline_option *o = options; o->name; o++) {
+		if (o->text && *o->text && **o->text == '\0')
+			die_usage("no value for --", o->name);
+		has_tls_options |= o->text && *o->text && o->text != &from;
+	}
+	im->only_db = db == UINT64_MAX ? IMPORT_DB_ALL : (int64_t)db;
+	a->from = is_replica ? import_replica_begin(im) : (char *)from;
 	if (!a->from == !a->path)
 		die_usage("either a file or --from is needed", "");
-	if (im->tls.has_options && !(a->from && import_tls_is_url(a->from)))
+	if (has_tls_options && !(a->from && import_tls_is_url(a->from)))
 		die_usage("TLS options require --from rediss://", "");
 	if (im->accepts_loss && !im->flushes)
 		die_usage("--accept-data-loss requires --flush", "");

@@ -15,33 +15,6 @@ bool import_tls_is_url(const char *url)
 	return strncmp(url, "rediss://", strlen("rediss://")) == 0;
 }
 
-static const char **value_of(struct import_tls *tls, const char *option)
-{
-	if (strcmp(option, "--cacert") == 0)
-		return &tls->paths[CREDENTIAL_CA];
-	if (strcmp(option, "--cacertdir") == 0)
-		return &tls->paths[CREDENTIAL_CA_DIR];
-	if (strcmp(option, "--cert") == 0)
-		return &tls->paths[CREDENTIAL_CERT];
-	if (strcmp(option, "--key") == 0)
-		return &tls->paths[CREDENTIAL_KEY];
-	return strcmp(option, "--sni") == 0 ? &tls->sni : NULL;
-}
-
-bool import_tls_take_option(struct import_tls *tls, int argc, char **argv, int *i)
-{
-	const char **value = value_of(tls, argv[*i]);
-
-	if (strcmp(argv[*i], "--insecure") == 0)
-		tls->is_insecure = true;
-	else if (value && *i + 1 < argc && argv[*i + 1][0] != '\0')
-		*value = argv[++*i];
-	else
-		return false;
-	tls->has_options = true;
-	return true;
-}
-
 static bool open_files(struct import_tls *tls, char error[TLS_ERROR_MAX])
 {
 	struct credentials credentials;

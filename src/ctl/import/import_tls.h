@@ -9,15 +9,11 @@ struct import_tls {
 	const char *sni;
 	int bundle; /* the follower's, which replaces the options; 0: none */
 	bool is_insecure;
-	bool accepts_any_name; /* from the given CAs */
-	bool has_options;
+	bool accepts_any_name;       /* from the given CAs */
 	struct tls_context *context; /* NULL: the source is plain TCP */
 };
 
 bool import_tls_is_url(const char *url);
-
-/* Takes argv[*i] if it is a TLS option, and advances *i to its value if it has one. */
-bool import_tls_take_option(struct import_tls *tls, int argc, char **argv, int *i);
 
 /* Loads the files that the options name. The context lives until the program exits. */
 bool import_tls_open(struct import_tls *tls, char error[TLS_ERROR_MAX]);

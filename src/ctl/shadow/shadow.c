@@ -16,6 +16,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "bulkhead/base/cmdline.h"
 #include "bulkhead/base/net.h"
 #include "bulkhead/base/num.h"
 #include "client.h"
@@ -54,49 +55,46 @@ static struct {
 	unsigned interrupts;
 } shadow = { .buffer_bytes = BUFFER_DEFAULT };
 
-static void take_option(const char *name, const char *value)
+static void ignore(const char *command)
+{
+	if (!report_ignore(command))
+		die_usage("too many unknown commands for --ignore", "");
+}
+
+static void resolve(struct address *address, const char *text)
 {
 	char error[ADDRESS_ERROR_MAX];
-	struct address *address = NULL;
 
-	if (strcmp(name, "--listen") == 0)
-		address = &shadow.listen_at;
-	else if (strcmp(name, "--primary") == 0)
-		address = &shadow.primary;
-	else if (strcmp(name, "--secondary") == 0)
-		address = &shadow.secondary;
-	else if (strcmp(name, "--ignore") != 0 && strcmp(name, "--buffer") != 0)
-		die_usage("unknown option ", name);
-	if (!value)
-		die_usage(name, " needs a value");
-	if (address && !address_resolve(address, value, error))
+	if (!text)
+		die_usage("--listen, --primary and --secondary are required", "");
+	if (!address_resolve(address, text, error))
 		die_usage(error, "");
-	if (strcmp(name, "--ignore") == 0 && !report_ignore(value))
-		die_usage("too many unknown commands for --ignore", "");
-	if (strcmp(name, "--buffer") == 0 &&
-	    (!num_parse_memory(value, &shadow.buffer_bytes) || shadow.buffer_bytes < BUFFER_MIN))
-		die_usage("--buffer takes a size of at least 64kb, not ", value);
 }
 
 static void parse(int argc, char **argv)
 {
-	for (int i = 1; i < argc; i++) {
-		char *name = argv[i], *equals = name[0] == '-' ? strchr(name, '=') : NULL;
+	const char *listen_at = NULL, *primary = NULL, *secondary = NULL, *buffer = NULL;
+	bool wants_help = false;
+	const struct cmdline_option options[] = {
+		{ "listen", .text = &listen_at },    { "primary", .text = &primary },
+		{ "secondary", .text = &secondary }, { "ignore", .take = ignore },
+		{ "buffer", .text = &buffer },       { "json", .flag = &shadow.is_json },
+		{ "help", .flag = &wants_help },     { 0 },
+	};
+	const char *error = cmdline_parse(argc, argv, options, NULL);
 
-		if (strcmp(name, "--help") == 0) {
-			fputs(usage, stdout);
-			exit(0);
-		} else if (strcmp(name, "--json") == 0) {
-			shadow.is_json = true;
-		} else if (equals) {
-			*equals = '\0';
-			take_option(name, equals + 1);
-		} else {
-			take_option(name, ++i < argc ? argv[i] : NULL);
-		}
+	if (error)
+		die_usage(error, "");
+	if (wants_help) {
+		fputs(usage, stdout);
+		exit(0);
 	}
-	if (!shadow.listen_at.text || !shadow.primary.text || !shadow.secondary.text)
-		die_usage("--listen, --primary and --secondary are required", "");
+	if (buffer &&
+	    (!num_parse_memory(buffer, &shadow.buffer_bytes) || shadow.buffer_bytes < BUFFER_MIN))
+		die_usage("--buffer takes a size of at least 64kb, not ", buffer);
+	resolve(&shadow.listen_at, listen_at);
+	resolve(&shadow.primary, primary);
+	resolve(&shadow.secondary, secondary);
 }
 
 static bool is_same(const struct address *a, const struct address *b)

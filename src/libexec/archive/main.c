@@ -16,6 +16,7 @@
 
 #include "archive-local.h"
 #include "aws_keys.h"
+#include "bulkhead/base/cmdline.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/logfile.h"
 #include "bulkhead/base/num.h"
@@ -77,62 +78,44 @@ static _Noreturn void die_usage(void)
 
 static void parse(struct options *o, int argc, char **argv)
 {
-	const struct {
-		const char *name;
-		const char **value;
-	} known[] = {
-		{ "--from", &o->place.to },
-		{ "--dir", &o->dir },
-		{ "--to-time", &o->time },
-		{ "--endpoint", &o->place.endpoint },
-		{ "--region", &o->place.region },
-		{ "--credentials", &o->place.credentials },
-		{ "--history", &o->history },
-		{ "--jobs", &o->jobs },
-		{ "--retries", &o->retries },
-		{ "--interval", &o->interval }, /* the supervisor's, in seconds */
-		{ "--keep", &o->keep },         /* likewise */
-		{ "--switched", &o->switched }, /* struct archiver */
-		{ "--rewritten", &o->rewritten },
-		{ "--compression", &o->compression },
+	bool wants_help = false;
+	const struct cmdline_option options[] = {
+		{ "from", .text = &o->place.to },
+		{ "dir", .text = &o->dir },
+		{ "to-time", .text = &o->time },
+		{ "endpoint", .text = &o->place.endpoint },
+		{ "region", .text = &o->place.region },
+		{ "credentials", .text = &o->place.credentials },
+		{ "history", .text = &o->history },
+		{ "jobs", .text = &o->jobs },
+		{ "retries", .text = &o->retries },
+		{ "list", .flag = &o->is_list },
+		{ "empty", .flag = &o->is_empty },
+		{ "accept-data-loss", .flag = &o->accepts_loss },
+		{ "help", .flag = &wants_help },
+		{ "interval", .text = &o->interval }, /* the supervisor's, in seconds */
+		{ "keep", .text = &o->keep },         /* likewise */
+		{ "switched", .text = &o->switched }, /* struct archiver */
+		{ "rewritten", .text = &o->rewritten },
+		{ "compression", .text = &o->compression },
+		{ 0 },
 	};
-	size_t n = sizeof(known) / sizeof(known[0]), k;
-	int i = 1;
+	const char *verb = argc > 1 ? argv[1] : "";
 
-	if (i < argc) {
-		o->is_probe = strcmp(argv[i], "probe") == 0;
-		o->is_trial = strcmp(argv[i], "trial") == 0;
-		o->is_staged = strcmp(argv[i], "stage") == 0;
-		o->is_restore = o->is_trial || o->is_staged || strcmp(argv[i], "restore") == 0;
-		i += o->is_restore || o->is_probe;
-	}
-	if (i < argc && strcmp(argv[i], "--help") == 0) {
+	o->is_probe = strcmp(verb, "probe") == 0;
+	o->is_trial = strcmp(verb, "trial") == 0;
+	o->is_staged = strcmp(verb, "stage") == 0;
+	o->is_restore = o->is_trial || o->is_staged || strcmp(verb, "restore") == 0;
+	const int verbs = o->is_restore || o->is_probe;
+
+	if (cmdline_parse(argc - verbs, argv + verbs, options, NULL))
+		die_usage();
+	if (wants_help) {
 		fputs(usage, stdout);
 		exit(EX_OK);
 	}
-	while (i < argc) {
-		if (o->is_restore && strcmp(argv[i], "--list") == 0) {
-			o->is_list = true;
-			i++;
-			continue;
-		}
-		if (o->is_staged && strcmp(argv[i], "--empty") == 0) {
-			o->is_empty = true;
-			i++;
-			continue;
-		}
-		if (o->is_restore && strcmp(argv[i], "--accept-data-loss") == 0) {
-			o->accepts_loss = true;
-			i++;
-			continue;
-		}
-		for (k = 0; k < n && strcmp(argv[i], known[k].name) != 0; k++)
-			;
-		if (k == n || i + 1 == argc)
-			die_usage();
-		*known[k].value = argv[i + 1];
-		i += 2;
-	}
+	if (((o->is_list || o->accepts_loss) && !o->is_restore) || (o->is_empty && !o->is_staged))
+		die_usage();
 	if ((!o->place.to[0] && !o->is_empty) || (!o->dir && !o->is_list && !o->is_probe))
 		die_usage();
 }

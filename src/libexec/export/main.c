@@ -31,6 +31,7 @@
 #include <unistd.h>
 
 #include "bulkhead/base/clock.h"
+#include "bulkhead/base/cmdline.h"
 #include "bulkhead/base/io.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/log_queue.h"
@@ -394,43 +395,25 @@ static void verify(struct export *x)
 
 static void parse(struct export *x, int argc, char **argv)
 {
-	const struct {
-		const char *name;
-		uint64_t *value, min, max;
-	} numbers[] = {
-		{ "--memory", &x->memory, 1, UINT64_MAX },
-		{ "--spare", &x->spare, 0, UINT64_MAX },
-		{ "--shards", &x->new_shards, 1, BH_SHARDS_MAX },
-		{ "--origin", &x->origin, 0, NODE_ID_MAX },
-		{ "--snapshot", &x->snapshots, 1, BH_SHARDS_MAX },
-		{ "--flags", &x->flags, 0, UINT32_MAX },
-		{ "--lfu-decay", &x->lfu_decay_minutes, 0, INT_MAX },
+	const struct cmdline_option options[] = {
+		{ "running", .flag = &x->is_running },
+		{ "stopped", .flag = &x->has_lock },
+		{ "verify", .flag = &x->is_verifying },
+		{ "standalone", .flag = &x->is_reverting },
+		{ "to", .text = &x->to },
+		{ "colocate", .text = &x->rule },
+		{ "memory", .number = &x->memory, .min = 1, .max = UINT64_MAX },
+		{ "spare", .number = &x->spare, .max = UINT64_MAX },
+		{ "shards", .number = &x->new_shards, .min = 1, .max = BH_SHARDS_MAX },
+		{ "origin", .number = &x->origin, .max = NODE_ID_MAX },
+		{ "snapshot", .number = &x->snapshots, .min = 1, .max = BH_SHARDS_MAX },
+		{ "flags", .number = &x->flags, .max = UINT32_MAX },
+		{ "lfu-decay", .number = &x->lfu_decay_minutes, .max = INT_MAX },
+		{ 0 },
 	};
-	size_t n = sizeof(numbers) / sizeof(numbers[0]), k;
-	for (int i = 1; i < argc; i++) {
-		for (k = 0; k < n && strcmp(argv[i], numbers[k].name) != 0; k++)
-			;
-		if (strcmp(argv[i], "--running") == 0)
-			x->is_running = true;
-		else if (strcmp(argv[i], "--verify") == 0)
-			x->is_verifying = true;
-		else if (strcmp(argv[i], "--standalone") == 0)
-			x->is_reverting = true;
-		else if (strcmp(argv[i], "--stopped") == 0)
-			x->has_lock = true;
-		else if (k < n && i + 1 < argc &&
-			 num_parse_u64(argv[i + 1], strlen(argv[i + 1]), numbers[k].value) &&
-			 *numbers[k].value >= numbers[k].min && *numbers[k].value <= numbers[k].max)
-			i++;
-		else if (strcmp(argv[i], "--to") == 0 && i + 1 < argc)
-			x->to = argv[++i];
-		else if (strcmp(argv[i], "--colocate") == 0 && i + 1 < argc)
-			x->rule = argv[++i];
-		else if (!x->dir && argv[i][0] != '-')
-			x->dir = argv[i];
-		else
-			fatal(EX_USAGE, "unknown argument: %s", argv[i]);
-	}
+	const char *error = cmdline_parse(argc, argv, options, &x->dir);
+	if (error)
+		fatal(EX_USAGE, "%s", error);
 	if (!x->dir || ((x->is_reverting || x->rule) && x->new_shards == 0))
 		fatal(EX_USAGE,
 		      "usage: bulkhead-export [--running | --stopped] [--memory BYTES]\n"
