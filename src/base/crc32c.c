@@ -5,6 +5,9 @@
  * The instruction takes three cycles, but one can start in each. So long input is taken in three
  * adjacent lanes at once. A CRC is linear: that of two lanes is the first one's, continued over a
  * lane of zeros, xor the second one's.
+ *
+ * This does not use ISA-L, whose crc32_iscsi() takes two to three times as long for the 40 to 200
+ * bytes of a typical WAL frame (version 2.30 on an AMD EPYC).
  */
 #include <endian.h>
 #include <string.h>

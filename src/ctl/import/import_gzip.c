@@ -1,4 +1,6 @@
-/* Compressed input: gzip is decompressed as it is read, other formats are only recognized. */
+/* Compressed input: gzip is decompressed as it is read, other formats are only recognized.
+ * gzdopen() does not fit, because it reads the descriptor itself. While the import waits for a pipe
+ * it must renew its lease and notice Ctrl-C, and it may have to copy the pipe to a file. */
 #include "import/import-local.h"
 
 #include <limits.h>

@@ -1,4 +1,5 @@
-/* The parser does not use inih, whose line limit is shorter than a session token. */
+/* The parser does not use inih, which cuts a section's name to 49 bytes and does not report an
+ * empty section. Either could select the keys of another profile than the one that was named. */
 #include "aws_keys.h"
 
 #include <ctype.h>
