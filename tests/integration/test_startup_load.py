@@ -103,7 +103,8 @@ def test_unloadable_dump_refuses_the_start(fresh, name):
         fresh.launch()
         assert fresh.process.wait(60) == 78
     assert f"cannot load {fresh.dump}" in fresh.log() and "ready:" not in fresh.log()
-    assert fresh.ctl("export", str(fresh.dump), check=False).returncode == 66
+    assert fresh.ctl("export", str(fresh.directory / "out"), check=False).returncode == 66
+    assert fresh.ctl("export", str(fresh.dump), check=False).returncode in (66, 73)  # 73: it replaces no unreadable file
     assert fresh.dump.read_bytes() == UNLOADABLE[name]
     fresh.dump.unlink()
     assert keys(fresh.start()) == []
