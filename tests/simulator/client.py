@@ -1,4 +1,5 @@
 """A client that repeats nothing, and tells of each request whether it succeeded, was refused or may still take effect."""
+import contextlib
 import re
 import select
 import socket
@@ -46,6 +47,9 @@ class Connection:
         self.close()
 
     def close(self):
+        # A program that the driver is starting holds the socket until its exec, so close() alone may not reach the server.
+        with contextlib.suppress(OSError):
+            self._socket.shutdown(socket.SHUT_RDWR)
         self._socket.close()
 
     def _flush(self):
