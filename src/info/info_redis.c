@@ -436,9 +436,9 @@ static void info_master_link(const struct info *i)
 	if (!is_up)
 		info_line(i, "master_link_down_since_seconds", "%lld",
 			  seconds_since(f->down_since_ms));
-	/* Sentinel takes LOADING for a sign of life, and must not promote half a dataset. */
+	/* Sentinel takes LOADING for a sign of life, and must not promote an incomplete dataset. */
 	info_line(i, "slave_priority", "%d",
-		  f->is_partial ? 0 : i->node->settings->replica_priority);
+		  f->is_partial || f->skipped > 0 ? 0 : i->node->settings->replica_priority);
 	info_number(i, "slave_read_only", i->node->settings->replica_read_only);
 	info_number(i, "replica_announced", i->node->settings->replica_announced);
 	info_number(i, "replica_lag_bytes", f->lag_bytes);

@@ -273,9 +273,17 @@ def test_what_sentinel_sees(start, master):
 def test_it_holds_what_the_master_holds_or_says_so(start, master):
     replica, source = start("one_shard", maxmemory=1, databases=2), master.wire()
     follow(replica, master)
+    assert int(link(replica)["slave_priority"]) == 100
     source.pipeline([["SET", "more", 1], ["SELECT", 2], ["SET", "high", 1]])
     await_event("health says so", lambda: "replica_incomplete" in str(replica.status()["conditions"]), every=0.05)
     await_key(replica.wire(), "more", b"1")
+    assert int(link(replica)["slave_priority"]) == 0, "Sentinel could promote it"
+    replica.wire()("REPLICAOF", "127.0.0.1", harness.free_port())
+    await_event("the link is down", lambda: link(replica)["master_link_status"] == "down")
+    assert int(link(replica)["slave_priority"]) == 0, "it still has the incomplete data"
+    source("FLUSHALL")
+    follow(replica, master)
+    assert int(link(replica)["slave_priority"]) == 100
 
 
 def test_a_member_of_a_cluster_refuses(start, master, tmp_path):

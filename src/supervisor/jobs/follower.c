@@ -114,7 +114,9 @@ static void take_report(struct follower *f)
 
 	r->why[sizeof(r->why) - 1] = '\0';
 	n->heard_ms = r->heard_ms;
-	n->skipped = r->skipped;
+	/* Each follower counts from 0, but the data stays incomplete until a sync replaces it. */
+	if (r->state == FOLLOWER_LOADING || r->skipped > n->skipped)
+		n->skipped = r->skipped;
 	f->has_forked_master |= r->state == FOLLOWER_SYNCING;
 	if (r->state == FOLLOWER_CONNECTED || n->state == FOLLOWER_CONNECTED)
 		n->offset = r->offset;
@@ -398,7 +400,9 @@ void follower_settings_changed(struct supervisor *sup, const struct settings *ol
 		return;
 	f->is_held = false;
 	f->why[0] = '\0';
-	n->lag_bytes = n->skipped = n->heard_ms = n->down_since_ms = 0;
+	n->lag_bytes = n->heard_ms = n->down_since_ms = 0;
+	if (s->replicaof[0] == '\0')
+		n->skipped = 0;
 	follower_note_master(sup);
 }
 
