@@ -94,3 +94,16 @@ def test_a_message_that_cannot_reach_the_peers_is_refused(make_mesh):
     assert a.redis.publish("news", "short") == 2
     for s in sockets:
         assert b"xx" not in harness.receive(s, lambda data: data.endswith(b"short\r\n"))
+
+
+def test_a_transaction_loses_no_message_silently(make_mesh):
+    a, b = make_mesh([1, 1], writers="any", peer_backlog_size="1mb")
+    there = subscribe(b, "SUBSCRIBE", "news")
+    await_count([a], "news", 1)
+    transaction = a.redis.pipeline()
+    for letter in "xyz":
+        transaction.publish("news", letter * 200_000)
+    replies = transaction.publish("news", "end").execute(raise_on_error=False)
+    assert replies[:2] + replies[3:] == [1, 1, 1] and "too long to reach the other nodes" in str(replies[2])
+    received = harness.receive(there, lambda data: data.endswith(b"end\r\n"))
+    assert [received.count(letter) for letter in (b"x", b"y", b"z")] == [200_000, 200_000, 0]

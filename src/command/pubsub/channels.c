@@ -74,13 +74,32 @@ static void add_if_matching(const struct channel_count *pattern, void *arg)
 		r->count += pattern->clients;
 }
 
+/* A transaction's messages enter the backlog together, at its commit. Returns false if one more of
+ * that size would not fit; otherwise counts it. */
+static bool fits_backlog(const struct shard *sh, uint64_t bytes)
+{
+	enum { RECORD_BYTES = 64 }; /* more than the headers of a message */
+	static struct {
+		const struct shard *sh;
+		uint64_t tx, bytes;
+	} sent;
+	bytes += RECORD_BYTES + (sent.sh == sh && sent.tx == sh->tx.begun_id ? sent.bytes : 0);
+	if (bytes > sh->page->replica.size / 2)
+		return false;
+	sent.sh = sh;
+	sent.tx = sh->tx.begun_id;
+	sent.bytes = bytes;
+	return true;
+}
+
 /* Returns how many clients of peers will get the message, or -1 if it is too long for them. */
 static int64_t forward(struct exec *x, enum channel_kind kind)
 {
 	const struct arg *channel = &x->argv[1], *message = &x->argv[2];
 	if (!replicated_is_recording(x->sh))
 		return 0;
-	if (!x->sh->recording.recorder->published(x->sh, kind, channel->ptr, channel->len,
+	if (!fits_backlog(x->sh, (uint64_t)channel->len + message->len) ||
+	    !x->sh->recording.recorder->published(x->sh, kind, channel->ptr, channel->len,
 						  message->ptr, message->len))
 		return -1;
 	struct receivers r = { channel, count_on_peers(x, kind, channel) };
@@ -101,7 +120,8 @@ static void publish(struct exec *x, enum channel_kind kind)
 	const int64_t on_peers = forward(x, kind);
 	if (on_peers < 0) {
 		exec_error(x, "ERR the message is too long to reach the other nodes: the limit is "
-			      "16 MiB, and half of a shard's part of 'peer-backlog-size'");
+			      "16 MiB, and for all messages of a transaction half of a shard's "
+			      "part of 'peer-backlog-size'");
 		return;
 	}
 	const struct post_message posted = { kind, channel->len, channel->ptr, message->ptr,
