@@ -1,5 +1,6 @@
 """Clusters that are given only ids, addresses and a secret: a new one, one of the last release, and a member with an empty disk."""
 import contextlib
+import shutil
 
 import pytest
 import redis
@@ -196,3 +197,23 @@ def test_a_lone_member_of_the_last_release_keeps_its_mode_and_its_users(make_mes
     node.redis.set("k", "v")
     upgrade(node, is_in_place=False)
     check_unchanged(add_member(make_mesh, [node]))
+
+
+def test_a_clone_of_the_primary_takes_no_write(make_mesh):
+    *members, clone = make_mesh([1] * 4, has_member_defaults=True, start=False)
+    for node in *members, clone:
+        node.settings["peers"] = " ".join(member.peer_address for member in members)
+    for node in members:
+        node.start(serves_alone=False)
+    (primary,) = await_writers(members, 1)
+    await_agreement(members)
+    assert primary.stop() == 0
+    shutil.copytree(primary.directory / "wal", clone.directory / "wal")
+    shutil.copy(primary.directory / "bulkhead.members", clone.directory)
+    primary.start()
+    await_agreement(members)
+    clone.settings["node_id"] = primary.node_id
+    clone.launch()
+    await_event("the clone is refused", lambda: "duplicate node-id" in clone.log(), every=0.05)
+    await_event("it refuses writes", lambda: "ReadOnlyError" in str(reply(clone, "SET", "key", 1)), every=0.05)
+    assert writers([clone]) == [] and len(await_writers(members, 1)) == 1
