@@ -58,33 +58,33 @@ def test_an_audit_repairs_planted_divergences_under_writes(make_mesh):
         assert b"\nbulkhead_audit_repairs_total 1\n" in page.read()
 
 
-def test_an_audit_repairs_the_primary_and_a_replica_in_strong_mode(make_mesh):
-    """A large key is repaired by a copy of its partition, which must keep the later writes."""
+def test_an_audit_destroys_no_value_in_strong_mode(make_mesh):
+    """A replica cannot save the value that it would lose, and no node can save a large one."""
     mesh, victim, others = test_strong_replies.start(make_mesh, (1, 2, 1), cluster_audit_interval=0)
-    size = 17 << 20
 
     def set_interval(seconds):
         for node in mesh:
             node.client().config_set("cluster-audit-interval", seconds)
 
-    def await_repairs(count):
-        await_event("the audit repairs it", lambda: [try_call(node, "INCR", "{t}busy") for node in mesh] and
-                    audit_of(victim)["repairs"] == count, every=0.01)
+    def await_audit(repairs, unrepaired):
+        await_event("the audit has judged", lambda: (state := audit_of(victim))["repairs"] == repairs and
+                    state["unrepaired"] == unrepaired, every=0.05)
 
-    await_event("the values are written", lambda: call(victim, "MSET", "{t}large", size * "v", "{t}small", "v") == "OK")
-    await_stale(mesh, size, "STRLEN", "{t}large")
+    await_event("the values are written", lambda: call(victim, "MSET", "{t}large", (17 << 20) * "v", "{t}small", "v", "{t}lost", "v") == "OK")
+    await_stale(mesh, "v", "GET", "{t}lost")
     for key in "{t}small", "{t}large":
-        call(victim, "DEBUG", "DIVERGE", key, "wrong")
+        call(victim, "DEBUG", "DIVERGE", key, "odd")
     set_interval(1)
-    await_repairs(1)
-    await_event("the log says what to do", lambda: any("wrong on the primary" in node.log() for node in mesh), every=0.05)
+    await_audit(repairs=1, unrepaired=1)
     set_interval(0)
-    call(victim, "DEBUG", "DIVERGE", "{t}small", "wrong")
+    call(victim, "DEBUG", "DIVERGE", "{t}small", "odd")
+    call(victim, "DEBUG", "DIVERGE", "{t}lost")
     fail_over(victim)
     set_interval(1)
-    await_repairs(3)
-    await_stale(mesh, size, "STRLEN", "{t}large")
-    await_stale(mesh, ["v", call(primary_of(others), "GET", "{t}busy")], "MGET", "{t}small", "{t}busy")
+    await_audit(repairs=2, unrepaired=2)
+    await_stale([victim], ["odd", "odd", "v"], "MGET", "{t}large", "{t}small", "{t}lost")
+    await_event("the keys are written again", lambda: try_call(primary_of(others), "MSET", "{t}large", "new", "{t}small", "new") == "OK")
+    await_audit(repairs=2, unrepaired=0)
 
 
 def conflicts(client, *count):

@@ -283,107 +283,26 @@ START_TEST(test_audit_saves_what_it_replaces)
 }
 END_TEST
 
-static void start_with_large_key(unsigned nodes, bool is_causal, unsigned protocol_of_b)
+START_TEST(test_audit_only_reports_a_key_that_is_too_large_to_save)
 {
-	sim_init(1, nodes);
-	b->protocol_max = protocol_of_b;
-	sim.audit_interval_ms = 1000;
-	causal_enable(is_causal);
-	sim_start();
-	sim_run(2 * SECOND);
+	start(3);
 	(void)workload_command(a, TAG, "SETRANGE @large # x", AUDIT_BYTES_MAX + 1);
 	(void)run(a, "BITOP OR @large @large"); /* replaces the patch, and so its metadata */
 	(void)run(a, "SET @small v");
 	check_convergence();
-}
-
-/* The small key goes first, so that its value is saved. The victim's writes survive the copy. */
-START_TEST(test_audit_repairs_a_large_key_by_a_copy)
-{
-	for (unsigned is_causal = 0; is_causal < 2; is_causal++) {
-		struct node *victim = is_causal ? a : c;
-		char expected[32];
-		unsigned writes = 0;
-		start_with_large_key(3, is_causal, 0);
-		divergence_plant(victim, TAG, "SETRANGE @large 7 wrong");
-		divergence_plant(victim, TAG, "DEBUG DIVERGE @small w");
-		for (; audit_of(victim).repairs < 2; writes++) {
-			ck_assert_uint_lt(writes, 10000);
-			EACH_NODE (n) {
-				causal_admit(node_worker(n, sim.tag[TAG].partition));
-				(void)run(n, "RPUSH @busy v");
-			}
-			sim_run(5 * MS);
-		}
-		await_audit();
-		assert_logged(victim, "its old value is saved");
-		assert_logged(victim, "replaced partition");
-		ck_assert_uint_eq(audit_of(b).unrepaired, 0);
-		disk_fsync(victim);
-		disk_power_off(victim, LOSE_NOTHING, 0);
-		snprintf(expected, sizeof(expected), ":%u\r\n", 3 * writes);
-		ck_assert_str_eq(run(victim, "LLEN @busy"), expected);
-		ck_assert_str_eq(run(victim, "BITCOUNT @large 0 20"), ":0\r\n");
-		sim_heal_and_finish();
-	}
-}
-END_TEST
-
-static void write_the_large_key_again(void)
-{
+	divergence_plant(c, TAG, "SETRANGE @large 7 right");
+	divergence_plant(c, TAG, "DEBUG DIVERGE @small w");
+	await_audit();
+	await_audit();
+	assert_logged(a, "too large to keep a copy of; write the key again");
+	ck_assert_str_eq(run(c, "GETRANGE @large 7 11"), "$5\r\nright\r\n");
+	ck_assert_str_eq(run(c, "GET @small"), "$1\r\nv\r\n");
 	ck_assert_uint_eq(audit_of(a).unrepaired, 1);
 	(void)run(a, "DEL @large");
 	(void)workload_command(a, TAG, "SETRANGE @large # y", AUDIT_BYTES_MAX + 1);
 	await_audit();
 	ck_assert_uint_eq(audit_of(a).unrepaired, 0);
 	ck_assert_str_eq(run(c, "BITCOUNT @large"), ":5\r\n");
-	sim_heal_and_finish();
-}
-
-START_TEST(test_audit_advises_to_write_a_key_that_an_old_member_cannot_copy)
-{
-	start_with_large_key(3, false, PEER_VERSION_OLDEST);
-	divergence_plant(c, TAG, "SETRANGE @large 7 wrong");
-	await_audit();
-	assert_logged(a, "too large for a member's release; write the key again");
-	write_the_large_key_again();
-}
-END_TEST
-
-/* Each copy is damaged before the round that checks it. */
-START_TEST(test_audit_advises_to_write_a_key_that_a_copy_does_not_repair)
-{
-	static const char advice[] = "still differs after a copy; write the key again";
-	start_with_large_key(3, false, 0);
-	sim.latency_us = 5 * MS;
-	for (unsigned i = 0; audit_of(a).unrepaired == 0; i++) {
-		ck_assert_uint_lt(i, 10000);
-		if (strcmp(run(c, "BITCOUNT @large 0 20"), ":0\r\n") == 0)
-			divergence_plant(c, TAG, "SETRANGE @large 7 wrong");
-		sim_run(MS);
-	}
-	assert_logged(a, advice);
-	write_the_large_key_again();
-}
-END_TEST
-
-START_TEST(test_audit_copies_over_no_key_without_a_majority)
-{
-	start_with_large_key(3, false, 0);
-	divergence_plant(b, TAG, "DEL @large");
-	divergence_plant(b, TAG, "DEBUG DIVERGE @small w");
-	divergence_plant(c, TAG, "DEBUG DIVERGE @small x");
-	await_audit();
-	assert_logged(a, "other keys of its partition must be repaired first");
-	ck_assert_str_eq(run(b, "GET @small"), "$1\r\nw\r\n");
-	node_worker(b, sim.tag[TAG].partition)->h.sh.node_limit = 1;
-	(void)run(b, "SET @small w");
-	(void)run(b, "SETRANGE @medium 300000 x");
-	await_audit();
-	assert_logged(a, "must fit in memory twice");
-	node_worker(b, sim.tag[TAG].partition)->h.sh.node_limit = 0;
-	await_audit();
-	ck_assert_str_eq(run(b, "EXISTS @large"), ":1\r\n");
 	sim_heal_and_finish();
 }
 END_TEST
@@ -569,10 +488,7 @@ int main(void)
 		TEST_SLOW(test_audit_an_unknown_member_saves_its_keys_before_it_loses_any),
 		TEST_SLOW(test_audit_begins_at_once_when_an_unknown_member_returns),
 		TEST_SLOW(test_audit_saves_what_it_replaces),
-		TEST_SLOW(test_audit_repairs_a_large_key_by_a_copy),
-		TEST_SLOW(test_audit_advises_to_write_a_key_that_an_old_member_cannot_copy),
-		TEST_SLOW(test_audit_advises_to_write_a_key_that_a_copy_does_not_repair),
-		TEST_SLOW(test_audit_copies_over_no_key_without_a_majority),
+		TEST_SLOW(test_audit_only_reports_a_key_that_is_too_large_to_save),
 		TEST_SLOW(test_audit_agrees_after_a_write_in_place_creates_a_key),
 		TEST_SLOW(test_audit_covers_hidden_values),
 		TEST_SLOW(test_audit_destroys_nothing_without_a_majority),

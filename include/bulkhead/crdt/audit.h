@@ -36,8 +36,8 @@ enum audit_op {
 	AUDIT_PUT,
 	/* is_complete u8, divergent keys varint, those not repaired varint, a text about one. */
 	AUDIT_END,
-	/* From version 3, and for gossip alone: node id varint. Replaces the partition with a copy
-	 * (crdt/copy.h) from that node. */
+	/* Release 0.4.0 asks for the whole partition to be replaced. Always refused, because that
+	 * keeps no old value. */
 	AUDIT_COPY,
 	AUDIT__COUNT,
 };

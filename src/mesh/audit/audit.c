@@ -4,7 +4,6 @@
  *
  *   SCAN → SUMS → END                          the copies agree
  *   SCAN → SUMS → LIST → (GET → PUT)… → END    some keys differ
- *   SCAN → SUMS → LIST → COPY → END            only keys that are too large for a message differ
  *
  * A round that loses a participant is given up; the next pass comes back to its partition.
  *
@@ -17,7 +16,6 @@
 #include "bulkhead/base/log.h"
 #include "membership/members.h"
 #include "membership/unawaited.h"
-#include "membership/version.h"
 #include "placement/ownership.h"
 #include "state/lookup.h"
 #include "util/containers.h"
@@ -25,7 +23,7 @@
 #include "util/printable.h"
 
 #define SCAN_LIMIT_US (3600 * 1000000ull)
-#define NOT_COPIED "a node could not copy its partition, which must fit in memory twice"
+#define TOO_LARGE "it is too large to keep a copy of; write the key again"
 enum { ANSWER_LIMIT_US = 10 * 1000 * 1000, LOGGED_KEYS_MAX = 16, NAME_SIZE = 96 };
 /* With the dots of small elements, the state of such a key can exceed the limit. */
 enum { MAY_BE_LARGE_BYTES = AUDIT_BYTES_MAX / 32 };
@@ -51,14 +49,8 @@ static bool is_addressed(const struct audit_round *round, unsigned i)
 {
 	if (round->head.op == AUDIT_GET)
 		return i == round->source;
-	if (round->head.op != AUDIT_PUT && round->head.op != AUDIT_COPY)
-		return true;
-	const struct finding *f = current_finding(round);
-	for (size_t n = round->head.op == AUDIT_COPY ? findings_left(round) : 1; n > 0; n--, f++) {
-		if (f->digest[i] != f->digest[round->source])
-			return true;
-	}
-	return false;
+	return round->head.op != AUDIT_PUT ||
+	       current_finding(round)->digest[i] != current_finding(round)->digest[round->source];
 }
 
 /* Frees the fields. */
@@ -153,7 +145,7 @@ static void end_round(struct mesh *m, bool is_complete)
 	struct audit_round *round = &m->audit.round;
 	struct buf fields = { 0 };
 	unsigned p = round->head.partition;
-	bool may_have_more = round->repaired > 0, has_copied = round->head.op == AUDIT_COPY;
+	bool may_have_more = round->repaired > 0;
 	wire_put_u8(&fields, is_complete);
 	wire_put_varint(&fields, round->divergent);
 	wire_put_varint(&fields, round->unrepaired);
@@ -163,7 +155,6 @@ static void end_round(struct mesh *m, bool is_complete)
 	free_round(round);
 	if (may_have_more)
 		begin_round(m, p);
-	round->follows_copy = has_copied && round->copies > 0;
 }
 
 void audit_free(struct mesh *m)
@@ -259,26 +250,16 @@ static void close_finding(struct mesh *m, const char *obstacle)
 	round->next_finding++;
 }
 
-/* Returns why it cannot; NULL: it has asked. */
-static const char *ask_for_copy(struct mesh *m)
+/* The copy of a replaced value is a write, which only the primary can make in strong mode. */
+static bool would_lose_value(const struct mesh *m, const struct finding *f, unsigned source)
 {
-	struct audit_round *round = &m->audit.round;
-	struct buf fields = { 0 };
-	/* In strong mode only the primary sends copies. */
-	const unsigned sender = m->consensus != NULL ? m->members.table.primary[0].node_id : 0;
-	int source = audit_choose_whole_source(round, sender);
-	if (!version_is_in_use(m, PEER_VERSION_3))
-		return "it is too large for a member's release; write the key again";
-	if (round->follows_copy)
-		return "it still differs after a copy; write the key again";
-	if (source < 0 && audit_choose_whole_source(round, 0) >= 0)
-		return "it is large, and wrong on the primary; run cluster failover";
-	if (source < 0)
-		return "it is large, and other keys of its partition must be repaired first";
-	round->source = (unsigned)source;
-	wire_put_varint(&fields, round->copy[source].node_id);
-	ask(m, AUDIT_COPY, &fields);
-	return NULL;
+	const struct audit_round *round = &m->audit.round;
+	for (unsigned i = 0; m->consensus != NULL && i < round->copies; i++) {
+		if (f->digest[i] != 0 && f->digest[i] != f->digest[source] &&
+		    round->copy[i].node_id != m->members.table.primary[0].node_id)
+			return true;
+	}
+	return false;
 }
 
 static void repair_next(struct mesh *m)
@@ -293,10 +274,11 @@ static void repair_next(struct mesh *m)
 			close_finding(m,
 				      "no version has a majority; write or delete the key again");
 		} else if (f->bytes > AUDIT_BYTES_MAX) {
-			const char *obstacle = ask_for_copy(m);
-			if (obstacle == NULL)
-				return;
-			close_finding(m, obstacle);
+			close_finding(m, TOO_LARGE);
+		} else if (would_lose_value(m, f, (unsigned)source)) {
+			close_finding(m,
+				      "a replica cannot keep a copy of its value in strong mode; "
+				      "write the key again");
 		} else {
 			struct buf fields = { 0 };
 			round->source = (unsigned)source;
@@ -328,14 +310,10 @@ static void continue_repair(struct mesh *m, enum audit_result result)
 		put_state(m);
 		return;
 	}
-	while (round->head.op == AUDIT_COPY && findings_left(round) > 1)
-		close_finding(m, result == AUDIT_DONE ? NULL : NOT_COPIED);
 	if (result == AUDIT_WRITTEN)
 		close_finding(m, "it was being written; the next audit retries");
 	else if (round->head.op == AUDIT_GET && current_finding(round)->bytes > MAY_BE_LARGE_BYTES)
-		current_finding(round)->bytes = UINT64_MAX;
-	else if (round->head.op == AUDIT_COPY)
-		close_finding(m, result == AUDIT_DONE ? NULL : NOT_COPIED);
+		close_finding(m, TOO_LARGE);
 	else
 		close_finding(m, result == AUDIT_DONE ? NULL : "a node could not send or store it");
 	repair_next(m);
@@ -363,7 +341,7 @@ static void advance(struct mesh *m, enum audit_result result)
 	enum audit_op op = round->head.op;
 	struct buf fields = { 0 };
 	bool is_done = result == AUDIT_DONE;
-	if (op == AUDIT_GET || op == AUDIT_PUT || op == AUDIT_COPY) {
+	if (op == AUDIT_GET || op == AUDIT_PUT) {
 		continue_repair(m, result);
 	} else if (is_done && op == AUDIT_SCAN && join_vectors(round, &fields)) {
 		ask(m, AUDIT_SUMS, &fields);
@@ -383,8 +361,7 @@ static void review(struct mesh *m)
 {
 	const struct audit_round *round = &m->audit.round;
 	unsigned p = round->head.partition;
-	bool is_walking = round->head.op == AUDIT_SCAN || round->head.op == AUDIT_LIST ||
-			  round->head.op == AUDIT_COPY;
+	bool is_walking = round->head.op == AUDIT_SCAN || round->head.op == AUDIT_LIST;
 	bool is_lost =
 		elapsed_us(m, round->asked_us) > (is_walking ? SCAN_LIMIT_US : ANSWER_LIMIT_US);
 	bool is_waiting = false;

@@ -129,24 +129,3 @@ int audit_choose_source(const struct finding *f, unsigned copies)
 	}
 	return -1;
 }
-
-static bool may_copy_from(const struct audit_round *round, unsigned copy)
-{
-	const struct finding *f = (const void *)round->findings.data;
-	for (size_t left = round->findings.len / sizeof(*f); left > 0; left--, f++) {
-		int source = audit_choose_source(f, round->copies);
-		if (f->bytes <= AUDIT_BYTES_MAX || source < 0 ||
-		    f->digest[copy] != f->digest[source])
-			return false;
-	}
-	return true;
-}
-
-int audit_choose_whole_source(const struct audit_round *round, unsigned node_id)
-{
-	for (unsigned i = 0; i < round->copies; i++) {
-		if ((node_id == 0 || round->copy[i].node_id == node_id) && may_copy_from(round, i))
-			return (int)i;
-	}
-	return -1;
-}

@@ -11,9 +11,5 @@ bool audit_compare_lists(struct audit_round *round);
 /* Returns the copy that the others should adopt, or -1 without a majority. A key that some
  * copies lack may have been deleted as well as lost. */
 int audit_choose_source(const struct finding *f, unsigned copies);
-/* The same for the whole partition: a copy that is right in every finding. -1 while a small key
- * differs, since the repair of that one saves the old value. Unless `node_id` is 0, only that
- * node's copy will do. */
-int audit_choose_whole_source(const struct audit_round *round, unsigned node_id);
 
 #endif

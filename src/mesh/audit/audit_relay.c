@@ -10,7 +10,6 @@
 #include "audit/audit.h"
 #include "bulkhead/base/log.h"
 #include "state/lookup.h"
-#include "sync/repair.h"
 #include "transport/channel.h"
 #include "util/events.h"
 #include "util/printable.h"
@@ -83,6 +82,7 @@ void audit_relay_on_request(struct mesh *m, unsigned node_id, struct wire *in)
 		return;
 	/* A repair saves the old value with a write, which a leaving node must not make. */
 	if ((partset_has(&m->audit.relaying, head.partition) && relay->asker != node_id) ||
+	    head.op == AUDIT_COPY ||
 	    (head.op == AUDIT_PUT && members_self(m)->state != MEMBER_ACTIVE)) {
 		answer_with(m, node_id, &head, AUDIT_FAILED);
 		return;
@@ -90,7 +90,6 @@ void audit_relay_on_request(struct mesh *m, unsigned node_id, struct wire *in)
 	relay->asker = node_id;
 	relay->head = head;
 	relay->due_us = 0;
-	relay->is_copying = false;
 	buf_clear(&relay->request);
 	buf_append(&relay->request, request.ptr, request.len);
 	partset_add(&m->audit.relaying, head.partition);
@@ -131,26 +130,6 @@ void audit_relay_on_answer(struct mesh *m, const struct worker_channel *channel,
 	finish(m, head.partition);
 }
 
-static void step_copy(struct mesh *m, unsigned p)
-{
-	struct audit_relay *relay = &m->audit.relay[p];
-	const struct repair *r = &m->partition[p].repair;
-	if (!relay->is_copying) {
-		struct wire in = wire_of(slice_of_buf(&relay->request));
-		(void)wire_audit_head(&in);
-		struct peer_link *l = link_of_node(m, (unsigned)wire_varint(&in));
-		relay->is_copying = !in.is_bad && l != NULL && repair_replace(m, p, l);
-	}
-	if (relay->is_copying && r->is_replacement)
-		return;
-	bool is_done = relay->is_copying && r->has_replaced;
-	m->audit.status.repairs += is_done;
-	if (is_done)
-		events_log(m, true, "audit: replaced partition %u with a peer's copy", p);
-	answer_with(m, relay->asker, &relay->head, is_done ? AUDIT_DONE : AUDIT_FAILED);
-	finish(m, p);
-}
-
 void audit_relay_step(struct mesh *m)
 {
 	PARTSET_EACH (p, &m->audit.relaying) {
@@ -163,8 +142,6 @@ void audit_relay_step(struct mesh *m)
 			finish(m, p);
 		} else if (m->now.mono_us < relay->due_us) {
 			wake_in(m, relay->due_us - m->now.mono_us);
-		} else if (!relay->is_sent && relay->head.op == AUDIT_COPY) {
-			step_copy(m, p);
 		} else if (!relay->is_sent) {
 			channel_put(channel, WORKER_AUDIT, slice_of_buf(&relay->request));
 			relay->is_sent = true;

@@ -32,7 +32,6 @@ struct audit_round {
 	uint64_t asked_us;
 	unsigned copies; /* 0: there is no round */
 	bool has_all_copies;
-	bool follows_copy; /* it checks the result of an AUDIT_COPY, and makes no other */
 	struct audit_copy copy[AUDIT_COPIES_MAX];
 	struct buf findings;
 	size_t next_finding;
@@ -47,7 +46,6 @@ struct audit_relay {
 	struct audit_head head;
 	struct buf request;
 	bool is_sent;
-	bool is_copying; /* for AUDIT_COPY */
 	uint64_t due_us;
 };
 
