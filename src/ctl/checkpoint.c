@@ -1,10 +1,18 @@
 #include "checkpoint.h"
 
 #include <stdio.h>
+#include <string.h>
 #include <sysexits.h>
 
 #include "login.h"
 #include "losses.h"
+
+/* The server is of an older release, or the user may only SAVE. */
+static bool lacks_command(const struct buf *answer)
+{
+	return memmem(answer->data, answer->len, "-ERR unknown command", 20) ||
+	       memmem(answer->data, answer->len, "-NOPERM", 7);
+}
 
 int checkpoint_run(const struct control_place *place)
 {
@@ -22,7 +30,9 @@ int checkpoint_run(const struct control_place *place)
 		return code;
 	}
 	c->timeout_ms = -1; /* it takes as long as it takes */
-	answer = client_call(c, "SAVE");
+	answer = client_call(c, "CHECKPOINT");
+	if (answer && lacks_command(answer))
+		answer = client_call(c, "SAVE");
 	if (!answer) {
 		fprintf(stderr, "bulkheadctl checkpoint: %s\n", c->failure);
 		code = EX_UNAVAILABLE;

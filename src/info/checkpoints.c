@@ -33,11 +33,20 @@ static uint64_t count_requests(const struct node_view *node)
 	uint64_t fewest = UINT64_MAX;
 	for (unsigned i = 0; i < node->shard_count; i++) {
 		const struct checkpoint_words *c = &node->shards[i]->checkpoint;
-		uint64_t requests = load(&c->answered) + load(&c->heard);
+		uint64_t requests = load(&c->files_answered) + load(&c->heard);
 		if (!(node->held_shards >> i & 1) && requests < fewest)
 			fewest = requests;
 	}
 	return fewest == UINT64_MAX ? 0 : fewest;
+}
+
+static uint64_t changes_since_file(const struct node_view *node)
+{
+	const uint64_t saved = load(&node->clock->snapshots.changes);
+	uint64_t changes = 0;
+	for (unsigned i = 0; i < node->shard_count; i++)
+		changes += node->shards[i]->changes;
+	return changes - saved;
 }
 
 /* With rdb-on-save a save is complete when the RDB file is. LASTSAVE must not move earlier, because
@@ -51,6 +60,7 @@ static void add_rdb(const struct node_view *node, struct checkpoints *s)
 		s->rdb_number += s->count;
 	s->is_under_way |= s->rdb_number > load(&x->tried_saves);
 	s->saved_ms = load(&x->saved_ms);
+	s->changes = changes_since_file(node);
 	s->saves = atomic_load_explicit(&x->saves, memory_order_relaxed);
 	s->has_failed |= atomic_load_explicit(&x->has_failed, memory_order_relaxed) != 0;
 }
@@ -59,12 +69,9 @@ static void look_at_snapshots(const struct node_view *node, struct checkpoints *
 {
 	const struct node_snapshots *n = &node->clock->snapshots;
 	bool is_requested = load(&node->shards[0]->checkpoint.wanted) > load(&n->answered);
-	uint64_t begun_ms = load(&n->begun_ms), saved_changes = load(&n->changes);
-	uint64_t changes = 0, progress = 0;
-	for (unsigned i = 0; i < node->shard_count; i++) {
-		changes += node->shards[i]->changes;
+	uint64_t begun_ms = load(&n->begun_ms), progress = 0;
+	for (unsigned i = 0; i < node->shard_count; i++)
 		progress += node->shards[i]->checkpoint.progress;
-	}
 	*ret = (struct checkpoints){
 		.begun_ms = begun_ms,
 		.progress = begun_ms != 0 && progress != 0
@@ -74,7 +81,7 @@ static void look_at_snapshots(const struct node_view *node, struct checkpoints *
 		.took_ms = load(&n->took_ms),
 		.count = load(&n->saves),
 		.saves = load(&n->saves),
-		.changes = changes - saved_changes,
+		.changes = changes_since_file(node),
 		.has_failed = load(&n->has_failed) != 0,
 		.is_under_way = begun_ms != 0 || is_requested,
 		.is_scheduled = load(&node->shards[0]->checkpoint.wanted) > load(&n->answered) + 1,

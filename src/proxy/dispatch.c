@@ -375,6 +375,9 @@ static enum dispatch_result run(struct client *c, const struct command *cmd, uin
 	direct_sample_foreign(c, cmd, argc, argv);
 	if (awaits_peers)
 		barriers_watch_reply(c, cmd, barriers_on_definition);
+	if (cmd->id == COMMAND_flushall && settings_has_save_points(&proxy.settings) &&
+	    c->user != &loader_user && !cluster_mode(&proxy.settings).is_member)
+		barriers_watch_reply(c, cmd, save_after_flush);
 	return result;
 }
 

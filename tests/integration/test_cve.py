@@ -455,7 +455,7 @@ def test_redis_8052_every_command_gets_exactly_one_reply(server):
     names = [n.decode() for n in wire("COMMAND", "LIST")]
     never = ("shutdown", "monitor", "debug", "quit", "client|reply", "client|kill", "client|pause",
              "subscribe", "psubscribe", "ssubscribe", "unsubscribe", "punsubscribe", "sunsubscribe",
-             "sync", "psync", "replicaof", "slaveof", "failover", "save", "bgsave", "bgrewriteaof",
+             "sync", "psync", "replicaof", "slaveof", "failover", "save", "bgsave", "bgrewriteaof", "checkpoint",
              "blpop", "brpop", "blmove", "brpoplpush", "blmpop", "bzpopmin", "bzpopmax", "bzmpop",
              "xread", "xreadgroup", "wait", "waitaof", "exec", "multi", "discard", "watch", "unwatch",
              "eval", "evalsha", "eval_ro", "evalsha_ro", "fcall", "fcall_ro", "hello", "reset", "client",

@@ -58,6 +58,52 @@ def test_a_reported_save_is_in_the_rdb_file(make_cluster, config):
     assert b"by-bgsave" in dump.read_bytes()
 
 
+def test_a_checkpoint_neither_writes_the_rdb_file_nor_counts_as_a_save(make_cluster):
+    node = make_cluster(appendonly="yes", **DEFAULTS)
+    client, dump = node.client(), node.directory / "dump.rdb"
+
+    def state():
+        info = client.info("persistence")
+        return not info["rdb_bgsave_in_progress"] and (info["aof_rewrites"], info["rdb_saves"], info["rdb_changes_since_last_save"] > 0)
+
+    assert client.mset(KEYS) and client.save() and state() == (1, 1, False)
+    assert client.set("key", "later") and client.bgrewriteaof()
+    assert await_event("the checkpoint is complete", state) == (2, 1, True)
+    node.ctl("checkpoint")
+    assert state() == (3, 1, True) and b"later" not in dump.read_bytes()
+    client.config_set("save", "1 1")
+    await_event("the save point writes the file", lambda: state() == (4, 2, False))
+    assert b"later" in dump.read_bytes()
+    assert client.config_set("save", "") and client.set("key", "last") and node.stop() == 0
+    assert node.start().client().info("persistence")["rdb_changes_since_last_save"] > 0
+
+
+def test_a_user_who_may_only_save_can_make_a_checkpoint(make_cluster):
+    node = make_cluster(appendonly="yes", **DEFAULTS)
+    node.client().execute_command("ACL", "SETUSER", "default", "-checkpoint")
+    node.ctl("checkpoint")
+    assert node.client().info("persistence")["aof_rewrites"] == 1
+
+
+@pytest.mark.parametrize("settings", [{}, {"appendonly": "yes", "save": "3600 1"}], ids=["default", "wal"])
+def test_flushall_saves_if_there_are_save_points(make_cluster, settings):
+    node = make_cluster(**DEFAULTS | settings)
+    client, dump = node.client(), node.directory / "dump.rdb"
+    assert client.mset(KEYS) and client.save() and client.flushall() and b"key:" not in dump.read_bytes()
+    for flush in client.pipeline().flushall().execute, lambda: client.eval("redis.call('FLUSHALL')", 0):
+        assert client.mset(KEYS) and client.save()
+        flush()
+        await_event("the file is emptied", lambda: b"key:" not in dump.read_bytes())
+    assert client.mset(KEYS) and client.save() and client.config_set("save", "") and client.flushall()
+    assert not client.info("persistence")["rdb_bgsave_in_progress"] and b"key:" in dump.read_bytes()
+
+
+def test_flushall_succeeds_although_its_save_fails(make_cluster):
+    node = make_cluster(**DEFAULTS)
+    with failing_saves(node):
+        assert node.client().mset(KEYS) and reply(node, "FLUSHALL") == "+OK" and reply(node, "PING").startswith("-MISCONF")
+
+
 def test_the_default_schedule_follows_appendonly(make_cluster):
     client = make_cluster(**DEFAULTS).client()
     assert client.config_get("save") == {"save": "3600 1 300 100 60 10000"}

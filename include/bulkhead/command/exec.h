@@ -191,6 +191,10 @@ command_fn command_handler(uint16_t id);
 /* Handler of a row with where = SCRIPT or HOME_ALL, from a folder above this one: once, before the
  * first command. */
 void command_set_handler(uint16_t id, command_fn fn);
+/* FLUSHALL requests a save whenever `is_due` returns true. Without this call it never does. */
+void exec_set_flush_save(bool (*is_due)(const void *arg), const void *arg);
+/* Requests a checkpoint of x's shard, and an RDB file if `with_file`. */
+void exec_request_save(struct exec *x, bool with_file);
 
 /* After the handler, in the open transaction: remembers client and keys (store/tracking.h), if the
  * client may keep what the command has read. */

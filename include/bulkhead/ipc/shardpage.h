@@ -249,6 +249,9 @@ struct checkpoint_words {
 	uint64_t snapshot_cut; /* number of the snapshot whose cut was executed last */
 	/* Written by each disk thread: the number of the job that it is in; 0: none. */
 	_Atomic uint64_t disk_job[COPIER_KINDS];
+	/* As `wanted` and `answered`, but only the requests that an RDB file must follow. */
+	_Atomic uint64_t files_wanted; /* [tx] */
+	_Atomic uint64_t files_answered;
 };
 
 enum { RESHARD_COPIED = 1000 };

@@ -63,11 +63,24 @@ static void flush(const struct exec *x, unsigned db)
 	tracking_flushed(sh);
 }
 
+static struct {
+	bool (*is_due)(const void *arg);
+	const void *arg;
+} flush_save;
+
+void exec_set_flush_save(bool (*is_due)(const void *arg), const void *arg)
+{
+	flush_save.is_due = is_due;
+	flush_save.arg = arg;
+}
+
 void run_flushall(struct exec *x)
 {
 	if (!flush_mode_is_valid(x))
 		return;
 	flush(x, EFFECT_ALL_DBS);
+	if (flush_save.is_due != NULL && flush_save.is_due(flush_save.arg))
+		exec_request_save(x, true);
 	resp_write_ok(x->reply);
 }
 
@@ -115,11 +128,19 @@ static void want_one_more(struct exec *x, _Atomic uint64_t *wanted)
 	atomic_store_explicit(wanted, *wanted + 1, memory_order_release);
 }
 
-/* Answers the text that it was given. */
+void exec_request_save(struct exec *x, bool with_file)
+{
+	struct checkpoint_words *c = &x->sh->page->checkpoint;
+	want_one_more(x, &c->wanted);
+	if (with_file)
+		want_one_more(x, &c->files_wanted);
+}
+
+/* shard_checkpoint text [nofile]: answers the text. */
 void run_shard_checkpoint(struct exec *x)
 {
 	char text[64] = "";
-	want_one_more(x, &x->sh->page->checkpoint.wanted);
+	exec_request_save(x, x->argc == 2);
 	memcpy(text, x->argv[1].ptr, x->argv[1].len < sizeof(text) ? x->argv[1].len : 0);
 	resp_write_simple(x->reply, text);
 }
@@ -205,7 +226,7 @@ void run_shard_reload(struct exec *x)
 	if (!exec_int(x, 1, "ERR value is not an integer or out of range", &with_checkpoint))
 		return;
 	if (with_checkpoint != 0)
-		want_one_more(x, &c->wanted);
+		exec_request_save(x, true);
 	want_one_more(x, &c->reload_wanted);
 	resp_write_ok(x->reply);
 }

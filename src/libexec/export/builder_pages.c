@@ -44,6 +44,8 @@ static void carry_saves(struct checkpoint_words *to, const struct checkpoint_wor
 {
 	to->wanted = from->wanted;
 	to->answered = from->answered;
+	to->files_wanted = from->files_wanted;
+	to->files_answered = from->files_answered;
 	to->called = from->called;
 	to->heard = from->heard;
 	to->saves = from->saves;

@@ -75,5 +75,8 @@ void latency_graph(const char *event, const struct latency_series *s, uint64_t n
 void shutdown_cron(void);
 /* Answers the saves that have ended, without waiting for their timer. */
 void save_review(void);
+struct pending;
+/* The on_done of a FLUSHALL: its reply waits for the save that the shards have requested. */
+void save_after_flush(struct pending *p, void *arg);
 
 #endif

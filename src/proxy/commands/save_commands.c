@@ -1,5 +1,6 @@
-/* SAVE, BGSAVE, BGREWRITEAOF and LASTSAVE. All of the first three have each shard make a
- * checkpoint: that is the snapshot, and with it the log before it is not needed any more.
+/* SAVE, BGSAVE, CHECKPOINT, BGREWRITEAOF and LASTSAVE. The first four have each shard make a
+ * checkpoint: that is the snapshot, and with it the log before it is not needed any more. After the
+ * first two, rdb-on-save adds an RDB file.
  *
  * Without a WAL, the supervisor sees the request and saves to an RDB file (ADR 37).
  *
@@ -55,10 +56,11 @@ static bool has_all_shards(struct client *c)
 }
 
 /* The shards answer the text. */
-static void ask_shards(struct client *c, const char *text)
+static void ask_shards(struct client *c, const char *text, bool with_file)
 {
-	const struct arg argv[] = { arg_of("shard_checkpoint"), arg_of(text) };
-	if (route(c, &command_table[COMMAND_shard_checkpoint], 2, argv) == DISPATCH_PARK)
+	const struct arg argv[] = { arg_of("shard_checkpoint"), arg_of(text), arg_of("nofile") };
+	if (route(c, &command_table[COMMAND_shard_checkpoint], with_file ? 2 : 3, argv) ==
+	    DISPATCH_PARK)
 		client_park(c);
 }
 
@@ -82,8 +84,10 @@ void proxy_bgsave(struct client *c, uint32_t argc, const struct arg *argv)
 	if (s.is_under_way && !may_join)
 		client_error(c, "ERR Background save already in progress");
 	else
-		ask_shards(c, is_later(c, &s) ? "Background saving scheduled"
-					      : "Background saving started");
+		ask_shards(c,
+			   is_later(c, &s) ? "Background saving scheduled"
+					   : "Background saving started",
+			   true);
 }
 
 void proxy_bgrewriteaof(struct client *c, uint32_t argc, const struct arg *argv)
@@ -94,8 +98,10 @@ void proxy_bgrewriteaof(struct client *c, uint32_t argc, const struct arg *argv)
 	if (!has_all_shards(c))
 		return;
 	checkpoints_look(stats_view(), &s);
-	ask_shards(c, is_later(c, &s) ? "Background append only file rewriting scheduled"
-				      : "Background append only file rewriting started");
+	ask_shards(c,
+		   is_later(c, &s) ? "Background append only file rewriting scheduled"
+				   : "Background append only file rewriting started",
+		   false);
 }
 
 void proxy_lastsave(struct client *c, uint32_t argc, const struct arg *argv)
@@ -113,7 +119,8 @@ void proxy_lastsave(struct client *c, uint32_t argc, const struct arg *argv)
 struct save {
 	struct list link;
 	struct pending *reply;
-	bool is_asked, with_checkpoint, has_wal;
+	bool is_asked, with_checkpoint, with_file, has_wal;
+	bool is_flush;  /* the reply is that of FLUSHALL, whatever becomes of the save */
 	bool is_reload; /* the shards are expected to go down */
 	/* checkpoint_words.answered and .reloaded */
 	uint64_t saved[BH_SHARDS_MAX], reloaded[BH_SHARDS_MAX];
@@ -126,9 +133,9 @@ static struct ev_timer look_timer;
 
 static void end(struct save *s, const char *error, size_t len)
 {
-	if (error)
+	if (error && !s->is_flush)
 		resp_write_error_n(&s->reply->reply, error, len);
-	else
+	else if (!s->is_flush)
 		resp_write_ok(&s->reply->reply);
 	pending_finish(s->reply);
 	list_remove(&s->link);
@@ -198,8 +205,8 @@ void save_review(void)
 		const char *error;
 		if (!s->is_asked || !is_over(s, &error))
 			continue;
-		bool wants_file = s->has_wal && s->with_checkpoint &&
-				  proxy.settings.rdb_on_save != RDB_ON_SAVE_NO;
+		bool wants_file =
+			s->has_wal && s->with_file && proxy.settings.rdb_on_save != RDB_ON_SAVE_NO;
 		if (error || !wants_file || has_file(s, &error))
 			end(s, error, error ? strlen(error) : 0);
 	}
@@ -242,41 +249,68 @@ static void wait_or_refuse(struct client *c)
 	client_park(c);
 }
 
-/* Answers when all shards have done it. */
-static void have_done(struct client *c, enum command_id id, const char *arg, bool with_checkpoint)
+static struct save *begin(struct pending *reply)
 {
-	const struct command *cmd = &command_table[id];
-	const struct arg words[] = { arg_of(cmd->name), arg_of(arg) };
-	if (id == COMMAND_shard_reload && !proxy.settings.appendonly) {
-		client_error(c, NEEDS_WAL);
-		return;
-	}
-	if (!has_all_shards(c))
-		return;
-	if (!route_silently(c, cmd, 2, words)) {
-		wait_or_refuse(c);
-		return;
-	}
 	struct save *s = mem_calloc(1, sizeof(*s));
-	c->last->on_done = on_asked;
-	c->last->on_done_arg = s;
-	s->with_checkpoint = with_checkpoint;
-	s->is_reload = id == COMMAND_shard_reload;
 	s->has_wal = proxy.settings.appendonly;
-	s->reply = pending_create(c, c->last_command, 1);
+	s->reply = reply;
 	list_init(&s->link);
 	if (list_empty(&all_saves)) {
 		ev_timer_init(&look_timer, look, LOOK_S, LOOK_S);
 		ev_timer_start(proxy.loop, &look_timer);
 	}
 	list_append(&all_saves, &s->link);
+	return s;
+}
+
+void save_after_flush(struct pending *p, void *arg)
+{
+	(void)arg;
+	if (!p->client || p->is_silent || p->reply.len == 0 || p->reply.data[0] != '+')
+		return;
+	struct save *s = begin(pending_defer_reply(p));
+	s->is_flush = s->with_file = true;
+	on_asked(p, s);
+}
+
+enum extent { NO_CHECKPOINT, CHECKPOINT_ONLY, CHECKPOINT_AND_FILE };
+
+/* Answers when all shards have done it. */
+static void have_done(struct client *c, enum command_id id, const char *arg, enum extent extent)
+{
+	const struct command *cmd = &command_table[id];
+	const struct arg words[] = { arg_of(cmd->name), arg_of(arg), arg_of("nofile") };
+	if (id == COMMAND_shard_reload && !proxy.settings.appendonly) {
+		client_error(c, NEEDS_WAL);
+		return;
+	}
+	if (!has_all_shards(c))
+		return;
+	if (!route_silently(c, cmd, extent == CHECKPOINT_ONLY ? 3 : 2, words)) {
+		wait_or_refuse(c);
+		return;
+	}
+	struct pending *request = c->last;
+	struct save *s = begin(pending_create(c, c->last_command, 1));
+	request->on_done = on_asked;
+	request->on_done_arg = s;
+	s->with_checkpoint = extent != NO_CHECKPOINT;
+	s->with_file = extent == CHECKPOINT_AND_FILE;
+	s->is_reload = id == COMMAND_shard_reload;
 }
 
 void proxy_save(struct client *c, uint32_t argc, const struct arg *argv)
 {
 	(void)argc;
 	(void)argv;
-	have_done(c, COMMAND_shard_checkpoint, "OK", true);
+	have_done(c, COMMAND_shard_checkpoint, "OK", CHECKPOINT_AND_FILE);
+}
+
+void proxy_checkpoint(struct client *c, uint32_t argc, const struct arg *argv)
+{
+	(void)argc;
+	(void)argv;
+	have_done(c, COMMAND_shard_checkpoint, "OK", CHECKPOINT_ONLY);
 }
 
 void proxy_debug_reload(struct client *c, uint32_t argc, const struct arg *argv)
@@ -285,12 +319,13 @@ void proxy_debug_reload(struct client *c, uint32_t argc, const struct arg *argv)
 	if (argc > 3 || (argc == 3 && !arg_is(&argv[2], "nosave")))
 		client_error(c, "ERR DEBUG RELOAD only supports the NOSAVE option.");
 	else
-		have_done(c, COMMAND_shard_reload, is_saved_first ? "1" : "0", is_saved_first);
+		have_done(c, COMMAND_shard_reload, is_saved_first ? "1" : "0",
+			  is_saved_first ? CHECKPOINT_AND_FILE : NO_CHECKPOINT);
 }
 
 void proxy_debug_loadaof(struct client *c, uint32_t argc, const struct arg *argv)
 {
 	(void)argc;
 	(void)argv;
-	have_done(c, COMMAND_shard_reload, "0", false);
+	have_done(c, COMMAND_shard_reload, "0", NO_CHECKPOINT);
 }

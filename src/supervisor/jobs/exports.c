@@ -51,6 +51,7 @@ struct exports {
 	int hold; /* closed at the other end when the exporter has its files; -1: it has them */
 	ev_io opened;
 	uint64_t saves;   /* as in struct control_export */
+	uint64_t changes; /* of all shards when it was started; the file has at least these */
 	bool is_snapshot; /* the exporter reads the files of snapshots.c */
 	bool is_cancelled;
 	bool is_last; /* it writes dbfilename after the workers have stopped */
@@ -111,8 +112,10 @@ static void note_end(struct exports *x, bool is_good)
 	atomic_fetch_add_explicit(is_good ? &n->done : &n->failed, 1, memory_order_relaxed);
 	if (x->saves != 0) {
 		atomic_store_explicit(&n->has_failed, !is_good, memory_order_relaxed);
-		if (is_good)
+		if (is_good) {
 			atomic_store_explicit(&n->saved_ms, clock_real_ms(), memory_order_relaxed);
+			x->sup->segments.clock_map->snapshots.changes = x->changes;
+		}
 		atomic_fetch_add_explicit(&n->saves, is_good, memory_order_relaxed);
 		atomic_store_explicit(&n->tried_saves, x->saves, memory_order_release);
 	}
@@ -327,6 +330,7 @@ void exports_asked(struct slot *proxy, const struct control_export *request)
 		return;
 	}
 	x->saves = request->saves;
+	x->changes = snapshots_count_changes(sup);
 	x->client_of = proxy;
 	x->client_generation = proxy->generation;
 	answer.request.flags = is_snapshot ? EXPORT_FROM_SNAPSHOT : 0;

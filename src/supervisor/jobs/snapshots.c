@@ -83,7 +83,7 @@ static uint64_t last_request(const struct supervisor *sup)
 	return segments_read_word(sup, 0, offsetof(struct shardpage, checkpoint.wanted));
 }
 
-static uint64_t count_changes(const struct supervisor *sup)
+uint64_t snapshots_count_changes(const struct supervisor *sup)
 {
 	uint64_t changes = 0;
 
@@ -428,7 +428,8 @@ static bool is_save_due(const struct snapshots *s)
 	if (clock_mono_ms() < s->retry_ms || !settings_has_save_points(&sup->settings))
 		return false;
 	return n->has_failed ||
-	       settings_save_is_due(&sup->settings, count_changes(sup) - n->changes, age_ms / 1000);
+	       settings_save_is_due(&sup->settings, snapshots_count_changes(sup) - n->changes,
+				    age_ms / 1000);
 }
 
 void snapshots_turn(struct supervisor *sup)
@@ -563,7 +564,8 @@ bool snapshots_export_at_stop(const struct supervisor *sup)
 
 static bool is_already_saved(const struct snapshots *s)
 {
-	return s->stop_save == STOP_SAVE_DONE && count_changes(s->sup) == words(s)->changes;
+	return s->stop_save == STOP_SAVE_DONE &&
+	       snapshots_count_changes(s->sup) == words(s)->changes;
 }
 
 bool snapshots_finish(struct supervisor *sup)
@@ -591,7 +593,7 @@ bool snapshots_finish(struct supervisor *sup)
 
 void snapshots_loaded(struct supervisor *sup)
 {
-	words(sup->snapshots)->changes = count_changes(sup);
+	words(sup->snapshots)->changes = snapshots_count_changes(sup);
 }
 
 void snapshots_open(struct supervisor *sup)

@@ -40,6 +40,8 @@ void snapshots_shutdown_asked(struct supervisor *sup, bool is_by_client, uint32_
 enum stop_save snapshots_save_before_stop(struct supervisor *sup);
 /* Will the node save when it stops? */
 bool snapshots_save_at_stop(const struct supervisor *sup);
+/* Returns the sum of shardpage.changes. */
+uint64_t snapshots_count_changes(const struct supervisor *sup);
 /* Does rdb-on-save want an RDB file from the WAL once the workers have stopped? */
 bool snapshots_export_at_stop(const struct supervisor *sup);
 /* The proxies have stopped. Returns true while the final save needs the workers;

@@ -74,7 +74,7 @@ static bool has_save_request(const struct supervisor *sup)
 		const struct checkpoint_words *c = &shard_figures_page(sup, i)->checkpoint;
 
 		has_checkpoint |= c->wanted > c->answered;
-		lacks_file &= c->answered + c->heard > clock->exports.tried_saves >> 32;
+		lacks_file &= c->files_answered + c->heard > clock->exports.tried_saves >> 32;
 	}
 	if (!sup->settings.appendonly)
 		return shard_figures_page(sup, 0)->checkpoint.wanted > clock->snapshots.answered;

@@ -43,6 +43,8 @@ bool disk_thread_is_busy(const struct disk_thread *t);
 /* saver_rules.c */
 /* Has the shard's log become long, compared to its checkpoint? */
 bool saver_log_is_long(const struct worker *w);
+/* Has FLUSHALL request a save while there are save points, with or without a WAL. */
+void saver_follow_flushes(const struct worker *w);
 /* Does any shard's checkpoint wait until the log is final? One that is synced when the kernel likes
  * would keep the others waiting. */
 bool saver_is_awaited(const struct worker *w);

@@ -64,6 +64,7 @@ struct saver {
 	uint64_t changes;   /* of the log at the cut */
 	uint64_t dirty;     /* likewise */
 	uint64_t covers;    /* page.checkpoint.wanted at the cut */
+	uint64_t files;     /* likewise files_wanted */
 	uint64_t call;      /* the last one before its begin */
 	uint64_t again_ms;  /* not before this time, unless somebody asks */
 	bool is_due;        /* by itself */
@@ -100,6 +101,7 @@ void saver_prepare(struct worker *w)
 	struct saver *s = &the_saver;
 	struct checkpoint_words *c = &w->page->checkpoint;
 	snapshot_prepare(w);
+	saver_follow_flushes(w);
 	if (!w->log)
 		return;
 	s->w = w;
@@ -112,6 +114,7 @@ void saver_prepare(struct worker *w)
 			  c->deaths > 1 ? "workers died repeatedly" : "the worker crashed");
 		s->again_ms = clock_mono_ms() + AGAIN_MS;
 		atomic_store_explicit(&c->error, ECANCELED, memory_order_relaxed);
+		store(&c->files_answered, c->files_wanted);
 		store(&c->answered, c->wanted);
 		c->deaths = 0;
 	}
@@ -175,6 +178,7 @@ static void end(struct saver *s, int error)
 	atomic_store_explicit(&c->error, (uint32_t)error, memory_order_relaxed);
 	c->deaths = 0;
 	store(&c->heard, s->call);
+	store(&c->files_answered, s->files);
 	store(&c->waits_for, 0);
 	store(&c->begun_ms, 0);
 	store(&c->answered, s->covers); /* last: for who is answered now, nothing is under way */
@@ -187,6 +191,7 @@ static void fail(struct saver *s, int err, const char *what)
 		  what, strerror(-err));
 	copier_stop(&s->copier);
 	s->covers = load(&words(s)->wanted);
+	s->files = load(&words(s)->files_wanted);
 	s->again_ms = clock_mono_ms() + AGAIN_MS;
 	s->state = SAVER_GIVES_UP;
 	end(s, -err);
@@ -232,6 +237,7 @@ static void note_cut(struct saver *s)
 	s->changes = log->changes;
 	s->dirty = log->dirty;
 	s->covers = load(&words(s)->wanted);
+	s->files = load(&words(s)->files_wanted);
 	s->state = SAVER_WRITES;
 }
 

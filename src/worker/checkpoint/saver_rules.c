@@ -2,6 +2,7 @@
  * the setting `save`, which counts the changes of all shards. Shard 0 decides about that, and calls
  * the others by a word in its page. */
 #include "bulkhead/base/settings.h"
+#include "bulkhead/command/exec.h"
 #include "checkpoint/saver-local.h"
 #include "crossshard/bell.h"
 #include "crossshard/order.h"
@@ -60,6 +61,28 @@ bool saver_may_begin_log(struct worker *w)
 	return order_advance(w, key) == ADVANCE_DONE;
 }
 
+/* Since the RDB file was written last. False: the next one is due already, or is being retried. */
+static bool count_file_changes(const struct worker *w, uint64_t *ret_changes, uint64_t *ret_ms)
+{
+	const struct node_exports *x = &w->clock->exports;
+	const uint64_t tried = load(&x->tried_saves) >> 32,
+		       called = load(&w->page->checkpoint.called);
+	uint64_t requests = UINT64_MAX, changes = -load(&w->clock->snapshots.changes);
+	for (unsigned i = 0; i < w->shards; i++) {
+		const struct shardpage *page = page_of(w, i);
+		const uint64_t files = load(&page->checkpoint.files_wanted);
+		if (load(&page->checkpoint.heard) != called)
+			return false;
+		requests = files + called < requests ? files + called : requests;
+		changes += page->changes;
+	}
+	if (requests > tried || x->has_failed)
+		return false;
+	*ret_changes = changes;
+	*ret_ms = clockpage_age_ms(w->clock, load(&x->saved_ms));
+	return true;
+}
+
 /* Since all shards were saved last. False: one is at it. */
 static bool count_changes(const struct worker *w, uint64_t *ret_changes, uint64_t *ret_ms)
 {
@@ -81,8 +104,23 @@ static bool count_changes(const struct worker *w, uint64_t *ret_changes, uint64_
 static bool is_point_reached(const struct worker *w)
 {
 	uint64_t changes, ms;
-	return settings_save_schedule(&w->settings)[0] && count_changes(w, &changes, &ms) &&
+	return settings_save_schedule(&w->settings)[0] &&
+	       (w->settings.rdb_on_save != RDB_ON_SAVE_NO ? count_file_changes(w, &changes, &ms)
+							  : count_changes(w, &changes, &ms)) &&
 	       settings_save_is_due(&w->settings, changes, ms / 1000);
+}
+
+/* A load empties the node too, but must leave the last save alone until it is complete. */
+static bool saves_at_flush(const void *worker)
+{
+	const struct worker *w = worker;
+	return settings_has_save_points(&w->settings) && !w->clock->follower.is_partial &&
+	       !w->clock->import.is_loading;
+}
+
+void saver_follow_flushes(const struct worker *w)
+{
+	exec_set_flush_save(saves_at_flush, w);
 }
 
 void saver_call(struct worker *w)

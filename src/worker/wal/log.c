@@ -360,6 +360,7 @@ static void forget_log(struct shardpage *page)
 	atomic_store_explicit(&c->waits_for, 0, memory_order_release);
 	atomic_store_explicit(&c->begun_ms, 0, memory_order_release);
 	atomic_store_explicit(&c->reloaded, c->reload_wanted, memory_order_release);
+	atomic_store_explicit(&c->files_answered, c->files_wanted, memory_order_release);
 	atomic_store_explicit(&c->answered, c->wanted, memory_order_release);
 }
 
