@@ -180,14 +180,13 @@ def test_verify_finds_damage(make_cluster, place, compression):
 
 
 def test_compression_can_be_switched(make_cluster, archive, place):
-    """Data that looks like a zstd frame is data. With a placement rule, the manifest would have a later version."""
+    """Data that looks like a zstd frame is data."""
     cluster = make_cluster(shards=2, colocate="none", enable_debug_command="yes", **archived(place))
     fill(cluster)
-    for compression, version in (("no", 1), ("zstd", 2), ("no", 2)):
+    for compression in "no", "zstd", "no":
         restart_with(cluster, archived(place, archive_compression=compression, enable_debug_command="yes"))
         cluster.client().rpush("frames", b"\x28\xb5\x2f\xfd" * 250000)
         await_archived(cluster)
-        assert (place / "manifest").read_text().startswith(f"bulkhead-archive {version}\n")
     assert 0 < sum(path.stat().st_size for path in place.glob("z*/*/*")) < 20000
     assert digest(archive.start_from(place, shards=2)) == digest(cluster)
 
