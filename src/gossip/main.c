@@ -214,11 +214,17 @@ static void drain(struct gossip *g)
 	while (g->now.mono_us < until_us) {
 		uint64_t deadline_us = step(g);
 		if (mesh_commit(g->mesh) != NULL ? !g->is_saving && !mesh_is_needed(g->mesh)
-						 : gossippage_is_acked(g->page, &last))
+						 : gossippage_is_acked(g->page, &last) &&
+							   !mesh_awaits_last_writes(g->mesh))
 			return;
 		handle_events(g, deadline_us);
 	}
-	log_warn("a peer has not acknowledged the last writes; they are sent after the next start");
+	if (mesh_awaits_last_writes(g->mesh))
+		log_warn("stopping without the primary's last writes; start that node first");
+	else
+		log_warn(
+			"a peer has not acknowledged the last writes; they are sent after the next "
+			"start");
 }
 
 /* The member table says whether the next start may change the placement rule at once. */

@@ -541,3 +541,18 @@ def test_a_successor_waits_for_a_busy_replica_that_has_confirmed_writes(make_mes
                 or f"node {busy.node_id} has writes that this node lacks" in lagging._admin("health")[1], every=0.1)
     os.kill(busy.pid("worker", 0), signal.SIGCONT)
     assert call(primary_of([lagging, busy]), "GET", "order") == "paid"
+
+
+@pytest.mark.parametrize("is_primary_first", [True, False])
+def test_stopping_all_nodes_in_turn_loses_no_write(make_mesh, is_primary_first):
+    """The last node's lease outlasts the second stop, and the first two nodes elect a primary without it."""
+    mesh = make_mesh([1, 1, 1], writers="primary", shutdown_timeout=60)
+    old = primary_of(mesh)
+    first, second, last = sorted(mesh, key=lambda node: (node is old) != is_primary_first)
+    assert call(old, "SET", "n", 1) == "OK" and call(old, "WAIT", 2, 0) == 2
+    assert first.stop() == 0
+    primary_of([second, last])
+    assert second.stop() == 0
+    reply = try_call(last, "INCR", "n")
+    assert last.stop() == 0
+    assert call(primary_of([first.start(), second.start()]), "GET", "n") == ("2" if reply == 2 else "1")

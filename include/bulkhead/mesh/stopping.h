@@ -6,5 +6,8 @@
 
 /* Returns true while the primary may need this node, which is stopping, to commit a command. */
 bool mesh_is_needed(const struct mesh *m);
+/* Outside strong mode: returns true while this node, which is stopping and takes the quorum with
+ * it, may still get writes from a primary. */
+bool mesh_awaits_last_writes(const struct mesh *m);
 
 #endif

@@ -5,12 +5,17 @@
  * would prove nothing: it may have waited in a buffer while this node was paused, and the link may
  * work in one direction only. A peer that suspects sooner echoes an earlier time.
  *
+ * A node that shuts down may take the quorum with it, while the primary's lease still runs. The
+ * primary would then acknowledge writes that it alone has, and the other members could later elect
+ * a successor without them. So that node renews no lease, and stays until it has the last writes.
+ *
  * Invariant: the lease grows only while the node has the quorum, and never beyond LEASE_US from
  * now, so the workers stop by themselves when gossip dies.
  */
 #include "primary/quorum.h"
 
 #include "bulkhead/base/panic.h"
+#include "bulkhead/mesh/stopping.h"
 #include "membership/members.h"
 #include "membership/reach.h"
 #include "primary/leaders.h"
@@ -57,6 +62,42 @@ void quorum_send_lease(const struct mesh *m, struct peer_link *l)
 	wire_end_section(out, begin);
 }
 
+/* The proxies end after the handover, which may need this node for its quorum. */
+static bool is_departing(const struct mesh *m)
+{
+	return m->consensus == NULL && m->primary.host.is_stopping && m->primary.host.has_no_proxy;
+}
+
+/* A peer that is neither ready nor writing may be shutting down too. */
+static unsigned count_remaining(const struct mesh *m)
+{
+	unsigned count = 0;
+	for (unsigned i = 0; i < m->links; i++) {
+		const struct stance *theirs = &m->link[i]->primary.stance;
+		count += quorum_is_informed_by(m, m->link[i]) &&
+			 !(partset_is_empty(&theirs->ready) && partset_is_empty(&theirs->writing));
+	}
+	return count;
+}
+
+bool mesh_awaits_last_writes(const struct mesh *m)
+{
+	/* A primary that has not resigned by then has its quorum without this node. */
+	const uint64_t resigned_us = ECHO_US + RESIGN_US + LEASE_US;
+	if (!m->primary.is_on || !is_departing(m) || count_remaining(m) >= quorum_size(m))
+		return false;
+	for (unsigned i = 0; i < m->links; i++) {
+		const struct peer_link *l = m->link[i];
+		if (!quorum_is_informed_by(m, l) || partset_is_empty(&l->primary.stance.writing))
+			continue;
+		if (l->primary.stance.has_resigned
+			    ? !partset_is_empty(&l->report.behind)
+			    : elapsed_us(m, l->primary.stamped_us) < resigned_us)
+			return true;
+	}
+	return false;
+}
+
 void quorum_on_lease(struct mesh *m, struct peer_link *l, struct wire *in)
 {
 	struct link_primary *own = &l->primary;
@@ -66,7 +107,10 @@ void quorum_on_lease(struct mesh *m, struct peer_link *l, struct wire *in)
 	if (!wire_require(in, echo_us <= m->now.mono_us && own->has_arrived))
 		return;
 	own->is_lease_due |= own->stamp == 0; /* the peer needs an echo for its quorum */
-	own->stamp = stamp;
+	if (!is_departing(m)) {
+		own->stamp = stamp;
+		own->stamped_us = m->now.mono_us;
+	}
 	own->echo_us = max_u64(own->echo_us, echo_us);
 	m->primary.is_due |= !m->primary.has_quorum;
 }

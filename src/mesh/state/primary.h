@@ -56,6 +56,7 @@ struct link_primary {
 	uint64_t version;        /* of the announcement that was sent */
 	uint64_t leaders_digest; /* likewise */
 	uint64_t stamp;          /* the peer's latest, to be echoed */
+	uint64_t stamped_us;     /* when that arrived */
 	uint64_t echo_us;        /* the peer has heard this node at this time or later */
 	struct partset deferred; /* this node may lead them without the peer's writes */
 	bool is_lease_due;
