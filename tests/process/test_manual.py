@@ -347,6 +347,7 @@ def test_repair_from_archive(archived, section):
 @follows("RECOVERY.md#restore-from-an-rdb-file")
 def test_repair_from_export(running, section):
     running.run(f"{CTL} export dump.rdb")
+    running.client().save()  # the section moves that file away
     checkpoint(running)
     break_shard(running, "*.checkpoint", b"value:")
     running.follow(section)
