@@ -71,7 +71,7 @@ class Node:
 
     def command(self, *args):
         return [str(self.bin / "bulkheadd"), "--dir", str(self.dir), "--port", str(self.port),
-                "--shards", str(self.shards), "--proxies", str(self.proxies), "--set", "appendonly=no", *args]
+                "--shards", str(self.shards), "--proxies", str(self.proxies), "--set", "appendonly=no", "--set", "save=", *args]
 
     def launch(self, *args):
         self.log_path = self.tmp / "log"
