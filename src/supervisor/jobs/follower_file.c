@@ -91,7 +91,10 @@ static bool is_promoted(void)
 /* `master` is "" for none. */
 static void set_master(const char *master)
 {
-	remember_left(role.master);
+	char former[ADDRESS_BYTES];
+
+	memcpy(former, role.master, sizeof(former));
+	remember_left(former);
 	snprintf(role.master, sizeof(role.master), "%s", master);
 	forget_left(master);
 	role.is_followed &= !master[0];
