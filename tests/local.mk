@@ -926,6 +926,58 @@ EXTRA_DIST += \
 	tests/virtual-clock.list \
 	tests/runner/cpu_report.py \
 	tests/runner/selection.py \
+	tests/support/__init__.py \
+	tests/support/applications.py \
+	tests/support/archives.py \
+	tests/support/blocking.py \
+	tests/support/cgroups.py \
+	tests/support/cluster_archives.py \
+	tests/support/colocation.py \
+	tests/support/command_info.py \
+	tests/support/cross_shard.py \
+	tests/support/discovery.py \
+	tests/support/disks.py \
+	tests/support/exports.py \
+	tests/support/failover.py \
+	tests/support/feed.py \
+	tests/support/functions.py \
+	tests/support/health.py \
+	tests/support/imports.py \
+	tests/support/lanes.py \
+	tests/support/large_values.py \
+	tests/support/listeners.py \
+	tests/support/membership.py \
+	tests/support/memory.py \
+	tests/support/object_stores.py \
+	tests/support/operations.py \
+	tests/support/placement.py \
+	tests/support/processes.py \
+	tests/support/programs.py \
+	tests/support/random_writes.py \
+	tests/support/remedies.py \
+	tests/support/replies.py \
+	tests/support/reshard_steps.py \
+	tests/support/search.py \
+	tests/support/search_commands.py \
+	tests/support/search_process.py \
+	tests/support/service_manager.py \
+	tests/support/shard_damage.py \
+	tests/support/shared_memory.py \
+	tests/support/state_sync.py \
+	tests/support/stored_formats.py \
+	tests/support/streams.py \
+	tests/support/strong.py \
+	tests/support/tracing.py \
+	tests/support/traffic.py \
+	tests/support/transactions.py \
+	tests/support/type_samples.py \
+	tests/support/unsent_writes.py \
+	tests/support/users.py \
+	tests/support/wakeups.py \
+	tests/support/wal.py \
+	tests/support/wall_clock.py \
+	tests/support/wires.py \
+	tests/support/withdrawals.py \
 	tests/systemd/agent \
 	tests/systemd/conftest.py \
 	tests/systemd/test_package.py \

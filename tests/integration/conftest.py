@@ -14,8 +14,12 @@ sys.path.insert(0, str(Path(__file__).resolve().parent))
 
 from servers import IS_SANITIZED, KINDS, NEWER_SERVER, NODES, Node, RedisServer  # pylint: disable=wrong-import-position
 
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+pytest.register_assert_rewrite("support")
+
 
 def pytest_configure(config):
+    config.pluginmanager.import_plugin("support.search_commands")
     config.addinivalue_line("markers", "repeated: a further configuration of a test; only scripts/test-long runs it")
     config.addinivalue_line("markers", "unsanitized: scripts/test runs it without a sanitizer")
 

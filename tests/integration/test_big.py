@@ -4,7 +4,6 @@ and every length around a limit between two ways of storing or carrying a value.
 Values identify themselves: each 8 bytes are their own position and the value's number, so that a byte that
 comes from somewhere else, or from an older value, cannot be right by chance.
 """
-import array
 import contextlib
 import hashlib
 import random
@@ -14,6 +13,7 @@ import time
 import pytest
 
 from servers import IS_LONG, IS_SANITIZED, MIB, await_event, harness, keys_on, memory_pss_kib
+from support.large_values import first_difference, identified
 from wire import Connection, encode
 
 pytestmark = pytest.mark.unsanitized
@@ -33,35 +33,10 @@ LIMITS = sorted({n + d for n in CLASSES for d in (-40, -24, -17, -16, -8, -1, 0,
 LIMITS = [n for n in LIMITS if n > 0]
 
 
-_places = b""
-
-
-def identified(length, number):
-    """`length` bytes that know their place and their value: words of (number << 40 | place)."""
-    global _places  # pylint: disable=global-statement
-    words = (length + 7) // 8
-    if len(_places) < 8 * words:
-        _places = array.array("Q", range(2 * words)).tobytes()
-    if length < 100000:
-        data = array.array("Q", range(number << 40, (number << 40) + words)).tobytes()
-    else:
-        # As two huge numbers, which is the fastest way to combine that many bytes.
-        mark = int.from_bytes((number << 40).to_bytes(8, "little") * words, "little")
-        data = (int.from_bytes(_places[:8 * words], "little") ^ mark).to_bytes(8 * words, "little")
-    return data[:length]
-
-
 def fast_bytes(length, seed):
     """Very many bytes without a pattern."""
     rng = random.Random(seed)
     return b"".join(rng.randbytes(min(16 * MIB, length - at)) for at in range(0, length, 16 * MIB))
-
-
-def first_difference(a, b):
-    if a == b:
-        return None
-    at = next((i for i, (x, y) in enumerate(zip(a, b)) if x != y), min(len(a), len(b)))
-    return f"lengths {len(a)} and {len(b)}, first difference at {at}: {a[at:at + 24]} {b[at:at + 24]}"
 
 
 # ---- every length around a limit -----------------------------------------------------------------

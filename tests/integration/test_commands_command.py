@@ -5,6 +5,7 @@ import re
 import pytest
 
 from command_table import TYPE_FOLDERS, newer_names, table_names
+from support.command_info import FIELDS, by_name, flat
 from wire import ReplyError, Set, Status
 
 # Commands and subcommands that came after 7.0, and what is Bulkhead's own.
@@ -35,25 +36,6 @@ GROUPS = (b"transactions", b"pubsub", b"string", b"list", b"set", b"hash", b"sor
 OURS = re.compile(r"debug\|")
 
 
-def flat(value):
-    """Sets and lists whose order says nothing become sorted tuples."""
-    if isinstance(value, (list, set, frozenset)):
-        return tuple(sorted((flat(v) for v in value), key=repr))
-    return value
-
-
-def by_name(infos):
-    """{name: entry} of COMMAND's reply, subcommands included."""
-    found = {}
-    for info in infos:
-        if info is None:
-            continue
-        found[info[0].decode()] = info
-        if len(info) > 9:
-            found.update(by_name(info[9]))
-    return found
-
-
 def theirs_of(peer):
     return by_name(peer.wire()("COMMAND"))
 
@@ -61,10 +43,6 @@ def theirs_of(peer):
 @pytest.fixture
 def tables(node, peer):
     return by_name(node.wire()("COMMAND")), theirs_of(peer)
-
-
-FIELDS = ["name", "arity", "flags", "first key", "last key", "step", "ACL categories", "tips",
-          "key specifications"]
 
 
 def undo_entry_changes_of_8(name, entry):

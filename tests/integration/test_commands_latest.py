@@ -5,10 +5,10 @@ import shlex
 import pytest
 
 import command_table
-import test_export
 from servers import await_event, keys_on
-from test_commands_command import FIELDS, by_name, flat
-from test_import_formats import consumed, program_of
+from support import exports
+from support.command_info import FIELDS, by_name, flat
+from support.imports import consumed, program_of
 from wire import ReplyError
 
 REDIS, VALKEY = "redis-8.8", "valkey-9.1"
@@ -226,12 +226,12 @@ def test_idempotency_and_released_entries_are_durable(start, tmp_path):
     wire("RESTORE", "s", 0, theirs("DUMP", "s"), "REPLACE")
     assert_kept(wire)
     assert wire("XPENDING", "s", "g", 3, 3, 1) == [[b"3-0", b"", -1, 2**63 - 1]]
-    (tmp_path / "s.rdb").write_bytes(test_export.ctl(node, "-")[1])
-    test_export.load(redis, tmp_path / "s.rdb")
+    (tmp_path / "s.rdb").write_bytes(exports.ctl(node, "-")[1])
+    exports.load(redis, tmp_path / "s.rdb")
     assert_kept(redis.wire())
-    assert test_export.ctl(node, "--format", "valkey", tmp_path / "old.rdb")[0] == 0
+    assert exports.ctl(node, "--format", "valkey", tmp_path / "old.rdb")[0] == 0
     assert (tmp_path / "old.rdb").read_bytes()[:9] == b"REDIS0010"
-    test_export.load(older := start("redis"), tmp_path / "old.rdb")
+    exports.load(older := start("redis"), tmp_path / "old.rdb")
     assert older.wire()("XRANGE", "s", "-", "+") == wire("XRANGE", "s", "-", "+")
 
 

@@ -21,15 +21,14 @@ from differential import Lane, Trouble, shrink_lines, shrink_list, shrink_words
 from grammar import Grammar
 from prerequisites import unavailable
 from servers import IS_LONG, NEWER_SERVER, environment_seed
-from test_import_formats import program_of
+from support.imports import program_of
+from support.lanes import BATCHES, SEQUENCE_MAX, report
 
 IS_SEARCH = IS_LONG or "BULKHEAD_FUZZ_SECONDS" in os.environ
 SECONDS = float(os.environ.get("BULKHEAD_FUZZ_SECONDS", 600 if IS_LONG else 20))
 COMMANDS_MIN = 1000  # however slow the machine is
 COMMANDS_MAX = float("inf") if IS_SEARCH else 10000  # a faster machine must not find what another one does not
 NEWER_SECONDS, NEWER_COMMANDS_MAX = (SECONDS, COMMANDS_MAX) if IS_SEARCH else (10, 8000)
-SEQUENCE_MAX = 80
-BATCHES = (1, 7, SEQUENCE_MAX)
 
 
 def lanes_to(pool, reference, kinds):
@@ -51,16 +50,6 @@ def newer_lanes(pool):
     if not NEWER_SERVER.exists():
         unavailable("Redis 7.4 is missing: scripts/newer-redis installs it with micromamba")
     yield from lanes_to(pool, "newer_redis", ["four_shards"])
-
-
-def report(lanes, seed, commands, batch, trouble):
-    fewer, last = differential.shrink(lanes, commands, batch, trouble.what)
-    lines = [f"BULKHEAD_SEED={seed}", f"first seen: {trouble}"]
-    if last is None:
-        lines += [f"not seen again when repeated (batch {batch}); the whole sequence:"]
-    else:
-        lines += [f"shortest, sent in batches of {batch}: {last}"]
-    return "\n".join(lines + ["  " + differential.show(words) for words in fewer])
 
 
 def compare(lanes, seconds, commands_max):

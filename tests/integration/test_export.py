@@ -1,9 +1,7 @@
 """RDB files made here: SYNC, redis-cli --rdb, `bulkheadctl export` and rdb-on-save. Debian's redis-server loads
 them with the same data."""
 import concurrent.futures
-import contextlib
 import os
-import shutil
 import signal
 import subprocess
 import threading
@@ -12,29 +10,15 @@ from pathlib import Path
 import pytest
 
 from servers import await_event, await_helper, harness, keys_on
-from test_import import SMALL, assert_same, content, everything, fill, import_ok
+from support.exports import LIBRARY, ctl, load, shutdown
+from support.imports import SMALL, assert_same, content, everything, fill, import_ok
 from wire import Closed
-
-LIBRARY = "#!lua name=mine\nredis.register_function('f', function() return 7 end)"
-
-
-def ctl(node, *words):
-    """bulkheadctl export: (exit code, standard output, standard error)."""
-    done = subprocess.run([str(harness.BIN / "bulkheadctl"), "--dir", str(node.directory), "export",
-                           *[str(w) for w in words]], capture_output=True, timeout=300, check=False)
-    return done.returncode, done.stdout, done.stderr.decode()
 
 
 def export(node, path):
     code, _, err = ctl(node, path)
     assert code == 0, err
     return path
-
-
-def load(redis, path):
-    """Has redis-server load the file in place of what it holds."""
-    shutil.copy(path, redis.directory / "dump.rdb")
-    assert redis.wire()("DEBUG", "RELOAD", "NOSAVE") == "OK"
 
 
 def fill_all(node):
@@ -455,12 +439,6 @@ def test_rdb_on_save_at_the_end(start):
     load(redis, path)
     node.start_again()
     assert_same(node, redis)
-
-
-def shutdown(node, *words):
-    with contextlib.suppress(Closed):
-        node.wire()("SHUTDOWN", *words)
-    assert node.process.wait(60) == 0
 
 
 def test_rdb_on_save_fails(start):

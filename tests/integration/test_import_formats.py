@@ -1,7 +1,6 @@
 """Data moves from each supported Redis and Valkey and back, in the forms in which people have it."""
 import bz2
 import contextlib
-import functools
 import gzip
 import itertools
 import lzma
@@ -15,25 +14,13 @@ import threading
 import pytest
 
 import rdb
-import test_export
-from servers import REDIS_SERVER, ReplyError, await_event, harness
-from prerequisites import unavailable
-from test_import import NEVER, await_followed, change, ctl, everything, fill, following, import_ok, key, rdb_file, rewrite
+from servers import ReplyError, await_event, harness
+from support import exports
+from support.imports import (NEVER, VERSIONS, await_followed, change, consumed, ctl, everything, fill, following, import_ok, key,
+                             program_of, rdb_file, rewrite)
 
-VERSIONS = {"redis-7.4": ["7.4.7"], "redis-8.8": ["8.8.0"], "valkey-9.1": ["9.1.0", "valkey"]}
 PRODUCTS = ["redis-7.0", *VERSIONS]
 WIDE = [f"field {i}" for i in range(600)]
-
-
-@functools.cache
-def program_of(product):
-    if product not in VERSIONS:
-        return REDIS_SERVER
-    done = subprocess.run([harness.TOP / "scripts/newer-redis", *VERSIONS[product]], capture_output=True, text=True,
-                          check=False)
-    if done.returncode != 0:
-        unavailable(done.stdout[-300:])
-    return harness.TOP / ".build" / product / "bin/redis-server"
 
 
 @pytest.fixture
@@ -44,13 +31,6 @@ def launch(start):
 def run(wire, commands):
     for command in commands.split(";"):
         wire(*command.split())
-
-
-def consumed(name):
-    """Six entries; group g has read five and acknowledged the second, group h has acknowledged the first three."""
-    return (";".join(f"XADD {name} {i}-0 f {i}" for i in range(1, 7)) +
-            f";XGROUP CREATE {name} g 0;XREADGROUP GROUP g a COUNT 5 STREAMS {name} >;XACK {name} g 2"
-            f";XGROUP CREATE {name} h 0;XREADGROUP GROUP h b COUNT 4 STREAMS {name} >;XACK {name} h 1 2 3")
 
 
 STREAM_COMMANDS = [
@@ -114,12 +94,12 @@ def test_by_file_and_back(start, launch, tmp_path, product):
     filled(redis, product)("SAVE")
     import_ok(node, redis.directory / "dump.rdb")
     assert_equal(node, redis, product)
-    code, data, err = test_export.ctl(node, "--format", product.partition("-")[0], "-")
+    code, data, err = exports.ctl(node, "--format", product.partition("-")[0], "-")
     assert code == 0, err
     assert data[:9] == {"redis-7.0": b"REDIS0010", "redis-7.4": b"REDIS0012", "redis-8.8": b"REDIS0013",
                         "valkey-9.1": b"VALKEY080"}[product]
     (tmp_path / "back.rdb").write_bytes(data)
-    test_export.load(back, tmp_path / "back.rdb")
+    exports.load(back, tmp_path / "back.rdb")
     assert_equal(back, redis, product)
 
 
@@ -157,7 +137,7 @@ def test_by_restore(big_node, launch, product):
     for name in wire("KEYS", "*"):
         ours("RESTORE", name, max(wire("PEXPIRETIME", name), 0), wire("DUMP", name), "ABSTTL")
     assert_equal(big_node, redis, product)
-    wire("FUNCTION", "LOAD", test_export.LIBRARY)
+    wire("FUNCTION", "LOAD", exports.LIBRARY)
     ours("FUNCTION", "RESTORE", wire("FUNCTION", "DUMP"))
     assert ours("FCALL", "f", 0) == 7
 
@@ -294,13 +274,13 @@ def test_export_has_the_oldest_version_that_fits(start, packed_fields):
     wire = node.wire()
 
     def heads():
-        results = [test_export.ctl(node, *words, "-") for words in ([], ["--format=valkey"])]
+        results = [exports.ctl(node, *words, "-") for words in ([], ["--format=valkey"])]
         return [data[:9] or err for _, data, err in results]
     run(wire, "HSET h a 1;HEXPIRE h 9000 FIELDS 1 a;HPERSIST h FIELDS 1 a")
     assert heads() == [b"REDIS0010"] * 2
     run(wire, "HEXPIRE h 9000 FIELDS 1 a;SAVE")
     assert heads() == [b"REDIS0012", b"VALKEY080"]
-    assert test_export.ctl(node, "--format", "typo", "-")[0] == 64
+    assert exports.ctl(node, "--format", "typo", "-")[0] == 64
     node.ctl("stop")
     node.process.wait(60)
     assert heads() == [b"REDIS0012", b"VALKEY080"]
@@ -310,7 +290,7 @@ def test_field_ttls_without_a_wal(start):
     node = start("four_shards", appendonly="no")
     run(node.wire(), f"HSET h a 1;HPEXPIREAT h {NEVER} FIELDS 1 a;SAVE")
     assert (node.directory / "dump.rdb").read_bytes()[:9] == b"REDIS0012"
-    assert test_export.ctl(node, "--format", "valkey", "-")[1][:9] == b"VALKEY080"
+    assert exports.ctl(node, "--format", "valkey", "-")[1][:9] == b"VALKEY080"
 
 
 # ---- following ----

@@ -2,20 +2,12 @@
 import contextlib
 import os
 import signal
-import socket
 import subprocess
-import threading
 
 import pytest
 
 from servers import await_event, harness
-from test_import import await_followed, ctl, damaged, everything, following, import_ok, key, rdb_file
-
-LIBRARY = "#!lua name=own\nredis.register_function('own', function() return 1 end)"
-GOOD = rdb_file(key(b"a"), key(b"b"))
-SET = harness.resp("SET", "a", "new")
-BAD = {name: data for name, data, _ in damaged()} | {
-    "text": b"hello", "comments": b"# notes\n", "garbage after commands": SET + b"garbage\r\n" + SET}
+from support.imports import BAD, GOOD, LIBRARY, SET, await_followed, ctl, everything, fake_source, following, import_ok
 
 
 @contextlib.contextmanager
@@ -28,23 +20,6 @@ def unchanged(node):
     assert everything(node, [0]) == before
     assert wire("FCALL", "own", 0) == 1
     assert not node.status()["import_mode"]
-
-
-@contextlib.contextmanager
-def fake_source(data):
-    """A server that answers PSYNC with this file. Yields its URL."""
-    replies = {b"PING": b"+PONG\r\n", b"capa": b"+OK\r\n", b"version": b"-ERR unknown\r\n", b"INFO": b"$0\r\n\r\n",
-               b"PSYNC": b"+FULLRESYNC %s 0\r\n$%d\r\n%s" % (b"0" * 40, len(data), data)}
-
-    def serve():
-        with contextlib.suppress(OSError), listener.accept()[0] as peer:
-            while request := peer.recv(4096):
-                peer.sendall(b"".join(reply for word, reply in replies.items() if word in request))
-
-    with socket.create_server(("127.0.0.1", 0)) as listener:
-        for _ in ("INFO", "PSYNC"):
-            threading.Thread(target=serve, daemon=True).start()
-        yield f"redis://127.0.0.1:{listener.getsockname()[1]}"
 
 
 @pytest.mark.parametrize("name", BAD)

@@ -10,8 +10,8 @@ import members
 import cluster
 from grammar import Grammar
 from servers import IS_LONG, await_event, environment_seed, keys_on
-from test_differential import BATCHES, SEQUENCE_MAX, report
-from test_format_v1 import FIXTURES, contents, libraries, unpack
+from support.lanes import BATCHES, SEQUENCE_MAX, report
+from support.stored_formats import FIXTURES, contents, libraries, unpack
 
 
 @pytest.fixture(scope="module")

@@ -9,7 +9,7 @@ import threading
 import pytest
 
 from servers import Connection, await_event, await_helper, harness, keys_on
-from test_import import content, everything, fill
+from support.imports import content, everything, fill
 from wire import NeedMore, Scanner, parse
 
 CONNECTING = "IOERR error or timeout connecting to the client"

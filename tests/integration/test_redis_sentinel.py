@@ -7,8 +7,8 @@ import subprocess
 import pytest
 
 from servers import Closed, await_event, harness
-from test_feed import pairs
-from test_import_formats import program_of
+from support.imports import program_of
+from support.replies import pairs
 from wire import Connection
 
 PASSWORD = "only-for-this-test"

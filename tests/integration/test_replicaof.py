@@ -7,8 +7,7 @@ from pathlib import Path
 import pytest
 
 from servers import await_event, harness, keys_on
-from test_import import key, rdb_file
-from test_import_safety import fake_source
+from support.imports import fake_source, key, rdb_file
 
 READONLY = "READONLY You can't write against a read only replica."
 

@@ -1,7 +1,5 @@
 """FT.EXPLAIN, FT.EXPLAINCLI and FT.PROFILE."""
-from test_search_replies import VECTOR, create, run_fixture, text
-
-__all__ = ["run_fixture"]
+from support.search_commands import VECTOR, create, text
 
 SCHEMA = f"SCHEMA t TEXT u TEXT NOSTEM c TAG INDEXMISSING n NUMERIC g GEO v {VECTOR}"
 NEAREST = "K=2 nearest vectors to `$p` in vector index associated with field @v, yields distance as `__v_score`"

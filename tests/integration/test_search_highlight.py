@@ -1,7 +1,5 @@
 """HIGHLIGHT and SUMMARIZE."""
-from test_search_replies import VECTOR, create, run_fixture, text
-
-__all__ = ["run_fixture"]
+from support.search_commands import VECTOR, create, text
 
 
 def fields(run, arguments):

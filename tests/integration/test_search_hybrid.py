@@ -3,9 +3,7 @@ import struct
 
 import pytest
 
-from test_search_replies import create, run_fixture, text
-
-__all__ = ["run_fixture"]
+from support.search_commands import create, text
 
 DOCUMENTS = {"a": ("red shoes", "shoe", 0), "b": ("red running red shoes", "shoe", 3), "c": ("running gear", "gear", 1),
              "d": ("blue hat", "gear", 2)}

@@ -12,9 +12,9 @@ from servers import ReplyError, await_event  # first, for the path
 import rdb
 import rdb_indexes
 from rdb_indexes import SAMPLE_COMMANDS, STORES_ALL, field, index, module_data, sample
-from test_export import ctl as run_export, load
-from test_feed import RawReplica, await_caught_up, call, problems
-from test_import import ctl as run_import, import_ok, key, rdb_file
+from support.exports import ctl as run_export, load
+from support.feed import RawReplica, await_caught_up, call, problems
+from support.imports import ctl as run_import, import_ok, key, rdb_file
 from wire import encode
 
 PRODUCT = key(b"p:1", b"\x04\x02" + b"".join(map(rdb.text, [b"title", b"Hut", b"price", b"5"])))

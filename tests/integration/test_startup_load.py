@@ -7,10 +7,9 @@ import signal
 import pytest
 
 from servers import Node, await_event, await_helper, harness
-from test_export import shutdown
-from test_import import assert_same, change, fill, key, rdb_file, rewrite
-from test_import_safety import BAD, GOOD, LIBRARY
-from test_log import kill_everything
+from support.exports import shutdown
+from support.imports import BAD, GOOD, LIBRARY, assert_same, change, fill, key, rdb_file, rewrite
+from support.processes import kill_everything
 
 
 @pytest.fixture

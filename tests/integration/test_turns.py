@@ -5,8 +5,8 @@ import threading
 import pytest
 
 from servers import IS_SANITIZED, MIB, await_event
+from support.large_values import first_difference, identified
 from wire import encode
-from test_big import first_difference, identified
 
 # Of one turn: slices for a handful of clients, and what is copied of replies that are not long.
 TURN_BYTES_MAX = 8 * MIB

@@ -1,6 +1,7 @@
 """Fixtures of the process tests. See harness.py."""
 import os
 import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -9,6 +10,12 @@ import harness
 import virtual_clock
 from cluster import Mesh
 from prerequisites import build_release
+
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+pytest.register_assert_rewrite("support")
+
+WITH_FIXTURES = ("applications", "archives", "disks", "listeners", "object_stores", "operations", "programs",
+                 "service_manager", "tracing")
 
 
 @pytest.fixture(scope="session", autouse=True)
@@ -57,6 +64,8 @@ def no_aws_credentials():
 
 
 def pytest_configure(config):
+    for module in WITH_FIXTURES:
+        config.pluginmanager.import_plugin(f"support.{module}")
     config.addinivalue_line("markers", "upgrade: uses a release; scripts/test runs it in the stage upgrade")
     config.addinivalue_line("markers", "fault: uses fault_programs; scripts/test runs it in the stage fault_steps")
 

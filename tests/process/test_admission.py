@@ -2,9 +2,9 @@
 import select
 
 from harness import await_event
-from test_groups import await_pause
-from test_one_instant import start
-from test_pipeline_order import allow_early_reply, call, pipeline, stopped
+from support.cross_shard import start_two_shards
+from support.processes import stopped
+from support.wires import allow_early_reply, await_pause, call, pipeline
 
 UNDECLARED = "redis.call('INCR', KEYS[1]) return redis.call('INCR', ARGV[1])"  # is retried with a second shard
 
@@ -19,7 +19,7 @@ def await_sent(admin, name):
 
 
 def test_a_pause_replies_after_the_writes_in_flight(make_cluster):
-    cluster, keys, wire, admin = start(make_cluster)
+    cluster, keys, wire, admin = start_two_shards(make_cluster)
     with stopped(cluster, "worker", 0):
         wire.send("SET", keys[0], "1")
         await_sent(admin, "set")
@@ -32,7 +32,7 @@ def test_a_pause_replies_after_the_writes_in_flight(make_cluster):
 
 
 def test_a_pause_holds_the_retry_of_a_script(make_cluster):
-    cluster, keys, wire, admin = start(make_cluster)
+    cluster, keys, wire, admin = start_two_shards(make_cluster)
     with stopped(cluster, "worker", 0):
         wire.send("EVAL", UNDECLARED, "1", *keys)
         await_sent(admin, "eval")
@@ -46,7 +46,7 @@ def test_a_pause_holds_the_retry_of_a_script(make_cluster):
 
 
 def test_a_retry_is_refused_by_a_rule_that_began_after_its_first_attempt(make_cluster):
-    cluster, keys, wire, admin = start(make_cluster)
+    cluster, keys, wire, admin = start_two_shards(make_cluster)
     with stopped(cluster, "worker", 0):
         pipeline(wire, ("MULTI",), ("INCR", keys[0]), ("EVAL", UNDECLARED, "1", *keys), ("EXEC",))
         await_sent(admin, "exec")

@@ -9,32 +9,17 @@ import pytest
 import redis
 
 import harness
-from applications import hosts, trial
+from applications import trial
 from applications.history import CAPACITY, RISKS, History, far_from
 from harness import await_event, long_or_short
 from monitoring import program
-from prerequisites import unavailable
+from support.applications import WAYS, provide
 
-WAYS = ["sentinel", "primary-port", "haproxy"]
 # The other tests with one primary have the default placement rule.
 SETUPS = {"one primary": (WAYS, {"writers": "primary", "colocate": "none"}),
           "cluster mode": (["cluster"], {"writers": "primary", "cluster_enabled": "yes"})}
 if harness.IS_LONG:
     SETUPS["factor 2"] = (["cluster"], {"writers": "primary", "replication_factor": 2})
-
-
-def provide(*command):
-    done = subprocess.run(command, cwd=harness.TOP, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
-    if done.returncode != 0:
-        unavailable(f"{' '.join(command)} failed: {' '.join(done.stdout.split())[-300:]}")
-
-
-@pytest.fixture(scope="module")
-def applications():
-    for name in ("celery", "haproxy", "ip", "node", "sidekiq"):
-        program(name)
-    provide(*hosts.ISOLATED, "ip", "link", "add", "type", "veth")
-    provide("scripts/deps", "--npm")
 
 
 @pytest.mark.parametrize("setup", SETUPS)

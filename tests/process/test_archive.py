@@ -14,51 +14,16 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from harness import BIN, NOT_ARCHIVED, TOP, await_event, free_port, long_or_short, seeded
+from harness import NOT_ARCHIVED, TOP, await_event, free_port, long_or_short, seeded
 from prerequisites import npm_install
-from s3_store import FAULTS, KEY, SECRET, Store, make_certificate
-from test_checkpoint import checkpoints
-from test_log import digest, fill, kill_everything, logged, segments
+from s3_store import FAULTS, Store, make_certificate
+from support.archives import (STRICT_KEYS, archive_by_hand, archived, archiver_pid, await_archived, keep_one_second, now_ms,
+                              restore, state, stop_archived)
+from support.processes import kill_everything, restart_with
+from support.wal import checkpoints, digest, fill, logged, segments
 
 S3RVER = "s3rver@3.7.1"
 KEYS = {"AWS_ACCESS_KEY_ID": "S3RVER", "AWS_SECRET_ACCESS_KEY": "S3RVER"}
-STRICT_KEYS = {"AWS_ACCESS_KEY_ID": KEY, "AWS_SECRET_ACCESS_KEY": SECRET}
-
-
-def archived(place, **settings):
-    return {"archive": place, "archive_interval": 1, **logged(), **settings}
-
-
-def state(cluster):
-    return cluster.status()["archive"]
-
-
-def archiver_pid(cluster):
-    return await_event("there is an archiver", lambda: state(cluster)["pid"])
-
-
-def restart_with(cluster, settings):
-    assert cluster.stop() == 0
-    cluster.settings = settings
-    cluster.start_again()
-    cluster.before = cluster.census()  # with an archiver
-
-
-def now_ms():
-    return time.time_ns() // 1000000
-
-
-def await_archived(cluster):
-    """Everything that has been answered so far is in the archive."""
-    now = now_ms()
-    await_event("the archive is complete", lambda: state(cluster)["reached_ms"] > now, 120)
-
-
-def stop_archived(cluster):
-    """Stops the node, which uploads the end of the WAL."""
-    earlier = len(cluster.log())
-    assert cluster.stop() == 0
-    assert "archive: stopping before" not in cluster.log()[earlier:]
 
 
 def await_reached(place, seconds):
@@ -67,39 +32,6 @@ def await_reached(place, seconds):
         histories = [line.split() for line in (place / "manifest").read_text().splitlines() if "history" in line]
         return histories and int(histories[-1][3]) >= seconds * 1000 + 999
     await_event(f"the archive reaches {seconds}", reaches)
-
-
-def restore(place, directory, *options, environment=None, code=0):
-    """What it says."""
-    result = subprocess.run([BIN / "bulkheadctl", "restore", "--from", str(place), "--dir", directory, *options],
-                            env={**os.environ, **(environment or {})}, capture_output=True, text=True, check=False,
-                            timeout=120)
-    assert result.returncode == code, result
-    return result.stdout + result.stderr
-
-
-class Archive:
-    """Restores to the directory that the next node of make_cluster gets."""
-
-    def __init__(self, request, make_cluster, tmp_path):
-        self.clusters = request.node.clusters
-        self.make_cluster = make_cluster
-        self.tmp_path = tmp_path
-
-    def start_from(self, place, *options, environment=None, **settings):
-        restore(place, self.tmp_path / f"node{len(self.clusters)}", *options, environment=environment)
-        return self.make_cluster(enable_debug_command="yes", **{**logged(), **settings})
-
-
-@pytest.fixture
-def archive(request, make_cluster, tmp_path):
-    return Archive(request, make_cluster, tmp_path)
-
-
-@pytest.fixture
-def place(tmp_path):
-    (tmp_path / "archive").mkdir()
-    return tmp_path / "archive"
 
 
 # ---- there and back ----
@@ -441,23 +373,6 @@ def test_too_much_waits(make_cluster, archive, place):
 
 
 # ---- what is too old ----
-
-
-def archive_by_hand(cluster, place, *said):
-    """An archiver of a server that does not run, with archive-keep = 1 s, until it says one of these."""
-    ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
-    with theirs:
-        process = subprocess.Popen([BIN / "bulkhead-archiver", "--from", str(place), "--dir", cluster.directory,
-                                    "--interval", "1", "--keep", "1"], stdin=theirs, stderr=subprocess.PIPE, text=True)
-    with ours, process:
-        line = next(line for line in process.stderr if any(text in line for text in said))
-        ours.close()  # which ends it
-    return line
-
-
-def keep_one_second(cluster, place):
-    """What an archiver says that removes everything older."""
-    return archive_by_hand(cluster, place, "pruned files", "is corrupt")
 
 
 def test_a_damaged_checkpoint(make_cluster, archive, place):

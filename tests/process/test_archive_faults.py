@@ -4,17 +4,10 @@ import os
 import socket
 import subprocess
 
-import pytest
 from harness import BIN, await_event
 from s3_store import Store, make_certificate
-from test_archive import STRICT_KEYS, Archive, await_archived, now_ms, restore, state
-from test_object_store import BUCKET, archiving, manifest
-
-
-@pytest.fixture
-def store():
-    with contextlib.closing(Store()) as opened:
-        yield opened
+from support.archives import STRICT_KEYS, Archive, await_archived, now_ms, restore, state
+from support.object_stores import BUCKET, archiving, manifest
 
 
 def secrets_in(store):

@@ -7,14 +7,11 @@ import time
 
 import pytest
 from harness import NOT_ARCHIVED, await_event
-from test_archive import STRICT_KEYS, archive, archived, archiver_pid, await_archived, now_ms, place, restore, state
-from test_archive_faults import store
-from test_clock_steps import HOUR, Clock
-from test_failing_disk import FULL, GOOD, disk
-from test_log import kill_everything
-from test_object_store import BUCKET, archiving
-
-__all__ = ["archive", "disk", "place", "store"]  # fixtures
+from support.archives import STRICT_KEYS, archived, archiver_pid, await_archived, now_ms, restore, state
+from support.disks import FULL, GOOD
+from support.object_stores import BUCKET, archiving
+from support.processes import kill_everything
+from support.wall_clock import HOUR, Clock
 
 KEYS = {f"k{i}": i for i in range(100)}
 PATIENT = {"shutdown_deadline_ms": 60000, "appendfsync": "no"}  # only the stop makes the end of the WAL final

@@ -5,7 +5,9 @@ import hashlib
 import pytest
 
 from harness import await_event, receive, resp
-from test_pipeline_order import Connection, call, pipeline, stopped
+from support.processes import stopped
+from support.wires import call, connect_one, pipeline
+from wire import Connection
 
 KEY, NEAR, FAR = "b", "{b}near", "a"  # of shards 0, 0 and 1
 
@@ -15,15 +17,9 @@ def node(make_cluster):
     return make_cluster(shards=2, proxies=1)
 
 
-def connect(node):
-    wire = Connection(0, timeout=60, sock=node.connect())
-    call(wire, "KEYS", "")
-    return wire
-
-
 def send_in_order(node, *pipelines, is_one_turn=False):
     """Sends each on its own connection while shard 0 stands still. Returns the connections."""
-    admin, *wires = (connect(node) for _ in range(len(pipelines) + 1))
+    admin, *wires = (connect_one(node) for _ in range(len(pipelines) + 1))
     with stopped(node, "worker", 0):
         for _ in range(2):  # the kernel reports a socket first that was ready in the last turn
             call(admin, "PING")
@@ -63,7 +59,7 @@ CASES = [
 
 @pytest.mark.parametrize("is_one_turn", [False, True])
 def test_a_command_sees_the_earlier_one_of_another_connection(node, is_one_turn):
-    admin, replies = connect(node), []
+    admin, replies = connect_one(node), []
     for earlier, later, _ in CASES:
         first, second = send_in_order(node, earlier, [later], is_one_turn=is_one_turn)
         replies.append((earlier, later, second.read()))
@@ -92,7 +88,7 @@ def test_a_pipelined_xread_gets_the_entry_that_follows_it(node, before):
 
 
 def test_an_invalidation_passes_a_pipelined_pop(node):
-    admin, cache = connect(node), node.connect()
+    admin, cache = connect_one(node), node.connect()
     cache.sendall(resp("HELLO", 3) + resp("CLIENT", "TRACKING", "ON") + resp("GET", FAR) + resp("PING"))
     receive(cache, lambda data: b"PONG" in data)
     with stopped(node, "worker", 0):
@@ -103,7 +99,7 @@ def test_an_invalidation_passes_a_pipelined_pop(node):
 
 
 def test_other_keys_stay_readable_while_a_write_is_queued(node):
-    writer, reader = connect(node), connect(node)
+    writer, reader = connect_one(node), connect_one(node)
     with stopped(node, "worker", 0):
         pipeline(writer, ("SET", KEY, 1))
         await_event("it is queued", lambda: b"cmd=set" in call(reader, "CLIENT", "LIST"))
@@ -113,7 +109,7 @@ def test_other_keys_stay_readable_while_a_write_is_queued(node):
 
 
 def test_an_invalidation_passes_a_pop_that_was_pipelined(node):
-    target, tracker = connect(node), connect(node)
+    target, tracker = connect_one(node), connect_one(node)
     number = call(target, "CLIENT", "ID")
     call(target, "HELLO", 3)
     with stopped(node, "worker", 0):

@@ -7,10 +7,10 @@ import pytest
 import redis
 
 import harness
-import test_strong_replies
 from harness import await_event
-from test_failover import call, fail_over, primary_of, try_call
-from test_strong_replies import await_stale
+from support import strong
+from support.failover import call, fail_over, primary_of, try_call
+from support.strong import await_stale
 
 
 def audit_of(node):
@@ -60,7 +60,7 @@ def test_an_audit_repairs_planted_divergences_under_writes(make_mesh):
 
 def test_an_audit_destroys_no_value_in_strong_mode(make_mesh):
     """A replica cannot save the value that it would lose, and no node can save a large one."""
-    mesh, victim, others = test_strong_replies.start(make_mesh, (1, 2, 1), cluster_audit_interval=0)
+    mesh, victim, others = strong.start(make_mesh, (1, 2, 1), cluster_audit_interval=0)
 
     def set_interval(seconds):
         for node in mesh:

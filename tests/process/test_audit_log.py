@@ -7,8 +7,7 @@ import socket
 
 from harness import TOOLS, await_event, resp
 from installation import install, replace
-from test_search_changes import Client
-
+from support.search import Client
 
 STOPPED = "control stop SIGTERM started"
 

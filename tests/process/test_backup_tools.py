@@ -8,29 +8,12 @@ import time
 import pytest
 from harness import BIN, NOT_ARCHIVED, await_event, free_port
 from s3_store import Store
-from test_archive import (STRICT_KEYS, archive, archived, await_archived, keep_one_second, now_ms, place,
-                          restart_with, restore, state, stop_archived)
-from test_log import digest, fill, logged, segments
-from test_checkpoint import checkpoints
+from support.archives import STRICT_KEYS, archived, await_archived, keep_one_second, now_ms, restore, state, stop_archived, verify
+from support.processes import restart_with
+from support.programs import run
+from support.wal import checkpoints, digest, fill, logged, segments
 
-# pylint: disable=redefined-outer-name
-__all__ = ["archive", "place"]  # fixtures
 NOBODY = 65534
-
-
-def run(program, *words, code=0, **environment):
-    done = subprocess.run([BIN / program, *map(str, words)], env={**os.environ, **environment}, capture_output=True,
-                          text=True, check=False, timeout=120)
-    assert done.returncode == code, done
-    return done.stdout + done.stderr
-
-
-def verify(place, *options, code=0):
-    scratch = place.with_name("scratch")
-    scratch.mkdir(exist_ok=True)
-    said = run("bulkheadctl", "verify-backup", "--from", place, *options, code=code, TMPDIR=str(scratch))
-    assert not list(scratch.iterdir())
-    return said
 
 
 def crc32c(data, crc=0):

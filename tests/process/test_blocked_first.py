@@ -5,11 +5,11 @@ import time
 import pytest
 
 from harness import await_event
-from test_groups import run
-from test_pipeline_order import call, connect, pipeline, stopped
+from support.blocking import TURN_S
+from support.processes import stopped
+from support.wires import call, connect, pipeline, run
 
 ROUNDS = 5
-TURN_S = 0.2  # BH_TOLD_NS
 PUSH_AND_POP = {"list": ("RPUSH {a} v", "LPOP {a}"), "zset": ("ZADD {a} 1 v", "ZMPOP 1 {a} MIN"),
                 "stream": ("XADD {a} * f v", "XREADGROUP GROUP g thief STREAMS {a} >")}
 

@@ -16,7 +16,7 @@ import plain_client
 import pytest
 import redis
 from harness import await_event, long_or_short, seeded
-from test_pipeline_order import stopped
+from support.processes import stopped
 
 SHARDS = 4
 # In the life of one who waits: where the worker that has him may die.

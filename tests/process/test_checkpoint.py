@@ -12,13 +12,8 @@ import pytest
 import redis
 from harness import await_event, children_of, function_offset, long_or_short, process_state, seeded, step_kill
 from installation import install, replace
-from test_log import MODES, Counter, digest, fill, kill_everything, logged, segments
-
-LIBRARY = "#!lua name=lib\nredis.register_function('seven', function() return 7 end)"
-
-
-def checkpoints(cluster, shard):
-    return sorted((cluster.directory / f"wal/shard-{shard}").glob("*.checkpoint"))
+from support.processes import kill_everything
+from support.wal import LIBRARY, MODES, Counter, checkpoints, digest, fill, logged, segments
 
 
 def await_alone(cluster, shard):

@@ -1,7 +1,5 @@
 """The system clock is corrected while the server runs (ADR 64)."""
 import contextlib
-import os
-import struct
 import time
 
 import pytest
@@ -9,25 +7,13 @@ import redis
 
 import harness
 from harness import await_event, resp
-from test_failover import call, primary_of, try_call
-from test_replicated_functions import await_result, await_version_3, function, library, results
-from test_strong_replies import serving_primary
+from support.failover import call, primary_of, try_call
+from support.functions import await_result, function, library, results
+from support.membership import await_version_3
+from support.strong import serving_primary
+from support.wall_clock import HOUR, Clock
 
-HOUR = 3600
 SLACK = 300  # seconds: far from an hour, and more than any test takes
-
-
-class Clock:
-    """The wall clock of the servers that are started with `environment`."""
-
-    def __init__(self, path, shift):
-        self.path = path
-        path.write_bytes(struct.pack("q", shift))
-        self.environment = {"LD_PRELOAD": str(harness.TOOLS / "clock_shift.so"), "BULKHEAD_CLOCK_SHIFT": str(path)}
-
-    def set(self, shift):
-        with open(self.path, "r+b") as file:
-            os.pwrite(file.fileno(), struct.pack("q", shift), 0)
 
 
 def check_absolute_times(client, name):

@@ -9,6 +9,8 @@ import manager
 from harness import await_event, free_port
 from installation import install, replace
 from modes import await_settled, call
+from support.failover import await_master
+from support.membership import await_version_4
 
 CONFIG = "[server]\ntcp-backlog = 100\n"
 
@@ -19,17 +21,6 @@ def values(mesh, name, **options):
 
 def run_ids(mesh):
     return [node.client().info("server")["run_id"] for node in mesh]
-
-
-def await_version_4(mesh):
-    await_event("the cluster uses version 4", lambda: all(n.cluster_status()["protocol"] >= 4 for n in mesh), every=0.02)
-
-
-def await_primary(mesh):
-    def find():
-        found = [node for node in mesh if node.client().info("replication")["role"] == "master"]
-        return len(found) == 1 and found[0]
-    return await_event("one node is the primary", find, every=0.05)
 
 
 def edit(node, text):
@@ -76,7 +67,7 @@ def test_config_set_changes_nothing_if_a_member_would_refuse(make_mesh):
 def test_restart_applies_new_settings_and_takes_the_primary_last(make_mesh, mode):
     mesh = make_mesh([1, 1, 1], config=CONFIG, shutdown_timeout=30, down_after_milliseconds=120000, **mode)
     await_version_4(mesh)
-    primary, before = await_primary(mesh), run_ids(mesh)
+    primary, before = await_master(mesh), run_ids(mesh)
     primary.redis.set("key", "kept")
     for node in mesh:
         node.redis.config_set("timeout", 300)
@@ -84,14 +75,14 @@ def test_restart_applies_new_settings_and_takes_the_primary_last(make_mesh, mode
     steps = re.findall(r"node (\d): restarting(.*)", primary.ctl("cluster", "restart", "--timeout", "60"))
     assert [role for _, role in steps] == ["", "", " (primary)"] and not set(before) & set(run_ids(mesh))
     assert values(mesh, "tcp-backlog") == ["200"] * 3 and values(mesh, "timeout") == ["300"] * 3
-    successor = await_primary(mesh)
+    successor = await_master(mesh)
     assert successor.node_id != int(steps[-1][0]) and successor.client().get("key") == "kept"
 
 
 def test_restart_warns_if_nobody_can_take_over(make_mesh):
     mesh = make_mesh([1, 1], config=CONFIG, writers="primary", replica_priority=0)
     await_version_4(mesh)
-    primary = await_primary(mesh)
+    primary = await_master(mesh)
     done = primary.ctl("cluster", "restart", "--timeout", "60", check=False)
     assert done.returncode == 0 and done.stderr.count(f"writes stop while node {primary.node_id} restarts") == 1
     assert done.stderr.count("a primary needs all 2 members") == 1
@@ -130,7 +121,7 @@ def test_priority_0_takes_no_writes_after_a_restart_in_strong_mode(make_mesh):
     mesh = make_mesh([1, 1, 1], consistency="strong", down_after_milliseconds=120000)
     await_settled(mesh)
     call(mesh, "SET", "k", "old")
-    primary = await_primary(mesh)
+    primary = await_master(mesh)
     barred, willing = (node for node in mesh if node is not primary)
     willing.crash()
     for node in (barred, primary):
@@ -179,7 +170,7 @@ def test_a_node_can_lead_after_its_service_was_restarted(make_mesh, tmp_path, re
     a, b = mesh = make_mesh([1, 1], start=False, writers="primary")
     a.manager = manager.Manager(tmp_path / "notify")
     request.addfinalizer(a.manager.end)
-    await_primary(mesh.start())
+    await_master(mesh.start())
     a.stop()
     a.start().await_catch_up()
     assert "taking over the shared memory" in a.log()

@@ -13,7 +13,8 @@ from certificates import Authority
 from cluster import contents
 from harness import BIN, await_event, free_port, long_or_short, resp
 from modes import await_settled, read
-from test_cluster_commands import await_primary, await_version_4
+from support.failover import await_master
+from support.membership import await_version_4
 
 EMPTY_RDB = b"REDIS0009\xff" + bytes(8)
 PATIENT = {"down_after_milliseconds": 120000}  # so that a loaded machine causes no failover
@@ -110,14 +111,14 @@ def test_a_handover_repeats_and_loses_no_command(make_mesh, start_import, tmp_pa
     for node in mesh:
         node.settings["tls_port"] = free_port() if "tls" in mode else 0
     await_version_4(mesh.start())
-    first = await_primary(mesh)
+    first = await_master(mesh)
     source = start_import(next(node for node in mesh if node is not first))
     source.write("SELECT 3", "SET extended v PXAT 1", "SET expired v PXAT 1", "MULTI", "INCR n", "SELECT 4", "INCR n")
     source.await_applied()
     hand_over(first)  # in the middle of the transaction
     source.write("INCR n", "EXEC", "SELECT 3", "PERSIST extended")
     source.await_applied()
-    second = await_primary(mesh)
+    second = await_master(mesh)
     second.client().execute_command("CLIENT", "PAUSE", 600000, "WRITE")
     source.write(*(f"RPUSH list {i}" for i in range(2000)))
     await_event("the import waits", lambda: second.client().info("clients")["blocked_clients"], every=0.05)
@@ -125,7 +126,7 @@ def test_a_handover_repeats_and_loses_no_command(make_mesh, start_import, tmp_pa
     second.client().execute_command("CLIENT", "UNPAUSE")
     source.await_applied()
     finish(source)
-    third = await_primary(mesh)
+    third = await_master(mesh)
     assert source.full_syncs == 1 and third.client(db=4).get("n") == "2"
     assert third.client(db=3).mget("n", "extended") == ["1", "v"]
     assert third.client(db=3).lrange("list", 0, -1) == [str(i) for i in range(2000)]
@@ -135,7 +136,7 @@ def test_a_handover_repeats_and_loses_no_command(make_mesh, start_import, tmp_pa
 def test_a_failover_and_the_return_of_the_old_primary(make_mesh, start_import):
     mesh = make_mesh([1, 1, 1], relayed=True, writers="primary", appendfsync="always")
     await_version_4(mesh)
-    old = await_primary(mesh)
+    old = await_master(mesh)
     others = [node for node in mesh if node is not old]
     source = start_import(old)
     source.write("RPUSH list 1")
@@ -147,13 +148,13 @@ def test_a_failover_and_the_return_of_the_old_primary(make_mesh, start_import):
     mesh.partition([old], others)
     source.write("RPUSH list 3")
     source.await_applied(full_syncs=2)
-    await_event("the successor has all", lambda: await_primary(others).client().lrange("list", 0, -1) == ["1", "2", "3"], every=0.05)
+    await_event("the successor has all", lambda: await_master(others).client().lrange("list", 0, -1) == ["1", "2", "3"], every=0.05)
     copies = source.full_syncs
     mesh.heal()
     old.start()
     source.await_applied(full_syncs=copies + 1)
     finish(source)
-    assert await_primary(mesh).client().lrange("list", 0, -1) == ["1", "2", "3"]
+    assert await_master(mesh).client().lrange("list", 0, -1) == ["1", "2", "3"]
     assert f"node {old.node_id} may have brought back writes" in source.importer.stderr.read()
 
 
@@ -164,7 +165,7 @@ def test_the_end_before_the_old_primary_returns_is_no_success(make_mesh, start_i
     source = start_import(mesh[0])
     source.write("INCR n")
     source.await_applied()
-    old, copies = await_primary(mesh), source.full_syncs
+    old, copies = await_master(mesh), source.full_syncs
     old.crash()
     source.await_applied(full_syncs=copies + 1)
     source.importer.send_signal(signal.SIGINT)
@@ -175,7 +176,7 @@ def test_the_end_before_the_old_primary_returns_is_no_success(make_mesh, start_i
     old.start().await_catch_up()
     if remedy == "import":
         copies = source.full_syncs
-        start_import(await_primary(mesh), "--flush").await_applied(full_syncs=copies + 1)
+        start_import(await_master(mesh), "--flush").await_applied(full_syncs=copies + 1)
     assert mesh.await_converged()[0, b"n"].value == b"1"
 
 
@@ -183,7 +184,7 @@ def test_the_end_before_the_old_primary_returns_is_no_success(make_mesh, start_i
 def test_the_writes_of_others_are_not_flushed(make_mesh, start_import, tmp_path, way):
     mesh = make_mesh([1, 1], writers="primary", **PATIENT)
     await_version_4(mesh)
-    first = await_primary(mesh)
+    first = await_master(mesh)
     source = start_import(first, *([] if way == "import" else ["--db", "0"]))
     source.await_applied()
     if way == "command":
@@ -196,14 +197,14 @@ def test_the_writes_of_others_are_not_flushed(make_mesh, start_import, tmp_path,
     hand_over(first)
     source.write("SET imported 1")
     source.await_applied()
-    client = await_primary(mesh).client()
+    client = await_master(mesh).client()
     client.client_kill_filter(_type="normal")
     await_event("the import reacts", lambda: source.importer.poll() is not None or source.full_syncs > 1, every=0.05)
     assert source.importer.poll() == 69 and "other clients have written" in source.importer.stderr.read()
-    assert await_primary(mesh).client(db=1).get("k") == "v" and client.get("imported") == "1"
+    assert await_master(mesh).client(db=1).get("k") == "v" and client.get("imported") == "1"
     copies = source.full_syncs
-    start_import(await_primary(mesh), "--flush").await_applied(full_syncs=copies + 1)
-    assert await_primary(mesh).client(db=1).get("k") is None and client.get("imported") == "1"
+    start_import(await_master(mesh), "--flush").await_applied(full_syncs=copies + 1)
+    assert await_master(mesh).client(db=1).get("k") is None and client.get("imported") == "1"
 
 
 @pytest.mark.parametrize("options", [{}, {"replication_factor": 2}], ids=str)
@@ -249,7 +250,7 @@ def test_a_refused_swapdb_ends_the_import(make_mesh, start_import, options, comm
 def test_a_write_during_the_second_flush_is_kept(make_mesh, start_import):
     mesh = make_mesh([1, 1], writers="primary", **PATIENT)
     await_version_4(mesh)
-    node = await_primary(mesh)
+    node = await_master(mesh)
     source = start_import(node, "--db", "1")
     source.await_applied()
     client = node.client()
@@ -271,13 +272,13 @@ def test_a_write_during_the_second_flush_is_kept(make_mesh, start_import):
 def test_a_file_import_follows_a_handover(make_mesh, head, tail, suspends_expiry):
     mesh = make_mesh([1, 1], writers="primary", **PATIENT)
     await_version_4(mesh)
-    first = await_primary(mesh)
+    first = await_master(mesh)
     with subprocess.Popen([BIN / "bulkheadctl", "--dir", first.directory, "import", "-"], stdin=subprocess.PIPE, bufsize=0) as importer:
         importer.stdin.write(head)
         await_event("the first key arrives", lambda: first.client().exists("a"), every=0.05)
         hand_over(first)
         importer.communicate(tail, timeout=60)
-    assert importer.returncode == 0 and await_primary(mesh).client().mget("a", "b") == ["x", "y"]
+    assert importer.returncode == 0 and await_master(mesh).client().mget("a", "b") == ["x", "y"]
     assert ("keys do not expire" in first.log()) == suspends_expiry
 
 

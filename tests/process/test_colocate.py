@@ -10,44 +10,11 @@ import harness
 import slots
 from cluster import contents
 from harness import await_event
-from test_archive import archive, archived, await_archived, place, restore, stop_archived
-from test_backup_tools import run
-from test_fdstore import service
-from test_last_release import install
-from test_log import logged
-
-# pylint: disable=redefined-outer-name
-__all__ = ["archive", "place", "service"]  # fixtures
-
-WRITES = ("SET @string v EXAT 4000000000", "INCRBY @counter 5", "SETBIT @bits 99 1", "PFADD @hll a b", "RPUSH @list a b c",
-          "EXPIREAT @list 4000000000", "SADD @set a b", "ZINCRBY @zset 2 a", "HSET @hash a 1 b 2", "HINCRBY @hash n 3",
-          "HEXPIREAT @hash 4000000000 FIELDS 1 a", "XADD @stream 1 f v", "XADD @stream 2 f v", "XGROUP CREATE @stream g 0",
-          "XREADGROUP GROUP g c COUNT 1 STREAMS @stream >", "XADD @stream IDMP p 1 * f v", "XGROUP CREATE @empty g 0 MKSTREAM")
-
-
-def fill(node, *prefixes, db=0):
-    """Keys of all types and encodings under each prefix."""
-    pipe = node.client(db=db).pipeline(transaction=False)
-    for prefix in prefixes:
-        for command in WRITES:
-            pipe.execute_command(*command.replace("@", prefix).split())
-        for command in "RPUSH", "SADD", "HSET", "ZADD":
-            pipe.execute_command(command, f"{prefix}large-{command}", *range(1200))
-    pipe.execute()
-
-
-def rule_of(node):
-    return node.client().config_get("colocate")["colocate"]
-
-
-def used_shards(node):
-    return [shard for shard in range(node.shards) if node.shard_info(shard)["keys"]]
-
-
-def restart(node, **settings):
-    assert node.stop() == 0
-    node.settings.update(settings)
-    node.start_again()
+from support.archives import archived, await_archived, restore, stop_archived
+from support.colocation import fill, rule_of, used_shards
+from support.processes import restart
+from support.programs import link_programs, run
+from support.wal import logged
 
 
 def test_a_family_shares_a_shard_and_other_keys_are_spread(make_cluster):
@@ -238,22 +205,22 @@ def test_stored_files_open(make_cluster, tmp_path, source):
 
 
 def test_a_release_without_rules_refuses_one_until_it_is_removed(make_cluster, protocol_3, tmp_path):
-    node = make_cluster(programs=install(tmp_path / "programs", harness.BIN), **logged())
+    node = make_cluster(programs=link_programs(tmp_path / "programs", harness.BIN), **logged())
     node.expect_errors("written by a newer release")
     fill(node, "queue:")
     before = contents(node.port)
-    install(node.programs, protocol_3)
+    link_programs(node.programs, protocol_3)
     assert "colocate = none" in run("bulkheadctl", "--dir", node.directory, "upgrade", code=1)
     assert node.stop() == 0
     node.launch()
     assert node.process.wait(60) == 78 and "written by a newer release" in node.log()
 
-    install(node.programs, harness.BIN)
+    link_programs(node.programs, harness.BIN)
     node.settings["colocate"] = "none"
     node.start_again()
     del node.settings["colocate"]
     for programs in protocol_3, harness.BIN:
-        install(node.programs, programs)
+        link_programs(node.programs, programs)
         restart(node)
         assert contents(node.port) == before
     assert rule_of(node) == "none"

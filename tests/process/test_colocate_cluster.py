@@ -2,33 +2,24 @@
 import os
 import re
 import signal
-import time
 
 import pytest
 
 import harness
-import test_strong_replies
 from cluster import await_equal, contents
 from harness import await_event
 from manager import Manager
-from test_colocate import fill, restart, rule_of, used_shards
-from test_failover import call, try_call
-from test_min_replicas import conditions
-from test_peer_input import await_cause
-from test_pipeline_order import stopped
-from test_placement import await_at_rest, connect, stored_keys
-from test_replicated_queues import groups
-from test_rolling_upgrade import await_online
-from test_strong_replies import await_stale, serving_primary
+from support import strong
+from support.colocation import await_changed, await_no_rollback, fill, rule_of, used_shards
+from support.failover import call, try_call
+from support.health import await_cause, condition_names
+from support.membership import await_formed, await_online
+from support.placement import await_at_rest, connect, stored_keys
+from support.processes import restart, stopped
+from support.streams import groups
+from support.strong import await_stale, serving_primary
 
 PARTIAL = "may lack some of its cluster's data"
-
-
-def await_formed(nodes):
-    """A node's stamps start 500 ms ahead. Writes within that time do not show which node's data is more recent."""
-    lead_ends = time.time() + 0.51
-    await_event("stamps follow the clock", lambda: time.time() > lead_ends, every=0.05)
-    await_event("the cluster has an id", lambda: all(node.cluster_status()["cluster_id"] for node in nodes), every=0.02)
 
 
 def is_complete(node):
@@ -49,10 +40,6 @@ def assert_refused(node, error, **settings):
     node.settings = before
 
 
-def await_changed(nodes):
-    await_event("the change has ended", lambda: not any("rule-change" in (node.directory / "bulkhead.members").read_text() for node in nodes), every=0.02)
-
-
 def force_rule(node, rule):
     """Like a node whose member table was restored from before its last change."""
     assert node.stop() == 0
@@ -65,10 +52,6 @@ def await_adoption(node, starts=2):
     await_event("it has restarted", lambda: node.log().count("ready: ") == starts, every=0.02)
     node.await_state("ready")
     node.await_all_up()
-
-
-def await_no_rollback(mesh):
-    await_event("no state sync runs", lambda: not any((node.directory / "bulkhead.rollback").stat().st_size for node in mesh))
 
 
 def assert_audit_passes(mesh):
@@ -209,7 +192,7 @@ def test_a_change_loses_no_write_to_keys_that_move(make_mesh, setting):
     for _ in range(2):  # the refusal outlasts a restart
         restart(a, **setting)
         await_event("it serves", lambda: try_call(a, "LLEN", "queue:jobs") == 3, every=0.02)
-        assert call(a, "RPOP", "queue:jobs") == "READONLY" and "rule_changing" in conditions(a)
+        assert call(a, "RPOP", "queue:jobs") == "READONLY" and "rule_changing" in condition_names(a)
     b.redis.pipeline().lpop("queue:jobs").rpush("queue:jobs", 4).execute()
     restart(b, **setting)
     await_changed(mesh)
@@ -224,7 +207,7 @@ def test_no_node_succeeds_the_primary_that_has_the_old_rule(make_mesh, queue):
     serving_primary(mesh).redis.rpush(queue, 1, 2, 3)
     mesh.await_converged()
     restart(a, colocate="none")
-    await_event("it serves, and has no primary", lambda: try_call(a, "LLEN", queue) == 3 and "no_primary" in conditions(a), every=0.05)
+    await_event("it serves, and has no primary", lambda: try_call(a, "LLEN", queue) == 3 and "no_primary" in condition_names(a), every=0.05)
     serving_primary([b]).redis.pipeline().lpop(queue).set("new", 1).execute()
     restart(b, colocate="none")
     await_changed(mesh)
@@ -412,7 +395,7 @@ def test_different_changes_that_move_no_key_are_accepted(make_mesh):
 
 
 def test_strong_mode_changes_the_rule(make_mesh):
-    mesh, primary, (replica, _) = test_strong_replies.start(make_mesh, (2, 1, 1))
+    mesh, primary, (replica, _) = strong.start(make_mesh, (2, 1, 1))
     await_formed(mesh)
     assert call(primary, "RPUSH", "queue:jobs", 1, 2, 3) == 3
     await_stale(mesh, 3, "LLEN", "queue:jobs")

@@ -11,20 +11,16 @@ from harness import await_event, long_or_short, seeded
 from installation import replace
 from power import Disk
 from resharding import begin_and_stop, held_before_switch, note_count, outcome
-from test_archive import archive, archived, await_archived, place, stop_archived
-from test_checkpoint import LIBRARY
-from test_colocate import fill, restart, rule_of, used_shards
-from test_handover import await_blocked, wire
-from test_log import digest, kill_everything, logged
-from test_remedies import refused_start
-from test_reshard import refusal, wires
-from test_reshard_faults import BUILDER_ENDS, FIRST_COMMITTED, STEPS, write
-from test_serializable import Workload
-from test_top import advised_command, cross_shard_counts, use_cache
-from test_upgrade import programs_dir
-
-# pylint: disable=redefined-outer-name
-__all__ = ["archive", "place", "programs_dir"]  # fixtures
+from support.archives import archived, await_archived, stop_archived
+from support.blocking import await_blocked
+from support.colocation import fill, rule_of, used_shards
+from support.cross_shard import advised_command, cross_shard_counts, use_cache
+from support.processes import kill_everything, restart
+from support.remedies import refused_start
+from support.reshard_steps import BUILDER_ENDS, FIRST_COMMITTED, STEPS, refusal, write
+from support.transactions import Workload
+from support.wal import LIBRARY, digest, logged
+from support.wires import wire, wires
 
 RULE = "default {q}:*"
 

@@ -4,48 +4,17 @@ import os
 import resource
 import signal
 import socket
-import ssl
 
 import pytest
 import redis
 
 import harness
-from certificates import Authority
 from harness import await_event, receive_line, resp
+from support.blocking import HEALTHY, STALLED
+from support.listeners import FULL
+from support.processes import stopped_worker
 
-FULL = b"-ERR max number of clients reached\r\n"
 LIMIT = 20
-STALLED, HEALTHY = "b", "a"  # keys of shards 0 and 1
-
-
-@pytest.fixture(name="make_node")
-def fixture_make_node(make_cluster, tmp_path, tmp_path_factory):
-    """Returns a node, and a function that connects to its "tcp", "tls" or "unix" listener."""
-    def make(**settings):
-        tls_port, path = harness.free_port(), tmp_path_factory.mktemp("s") / "socket"
-        node = make_cluster(tls_port=tls_port, tls_auth_clients="no", unixsocket=path,
-                            **Authority(tmp_path).settings(None), **settings)
-        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
-
-        def connect(kind):
-            s = socket.socket(socket.AF_UNIX if kind == "unix" else socket.AF_INET)
-            s.settimeout(60)
-            s.connect(str(path) if kind == "unix" else ("127.0.0.1", tls_port if kind == "tls" else node.port))
-            return context.wrap_socket(s) if kind == "tls" else s
-        return node, connect
-    return make
-
-
-@contextlib.contextmanager
-def stopped_worker(node):
-    pid = node.pid("worker", 0)
-    os.kill(pid, signal.SIGSTOP)
-    try:
-        await_event("the worker stops", lambda: harness.process_state(pid) == "T")
-        yield
-    finally:
-        os.kill(pid, signal.SIGCONT)
 
 
 def ping(s):
@@ -70,8 +39,8 @@ def give_up(connect, kind, request, watcher):
     ("unix", resp("BLPOP", STALLED, 0)),
     ("tcp", resp("EVAL", "return 1", 1, STALLED) + resp("PING")),
 ], ids=["plain", "quit", "blocking", "suspended"])
-def test_clients_that_gave_up_leave_their_places(make_node, kind, request_):
-    node, connect = make_node(proxies=2, maxclients=LIMIT)
+def test_clients_that_gave_up_leave_their_places(make_listening, kind, request_):
+    node, connect = make_listening(proxies=2, maxclients=LIMIT)
     watcher = node.client()
     with stopped_worker(node):
         give_up(connect, kind, request_, watcher)
@@ -85,8 +54,8 @@ def test_clients_that_gave_up_leave_their_places(make_node, kind, request_):
             assert harness.receive(half_closed, lambda data: b":0" in data) == b":1\r\n$1\r\nx\r\n:0\r\n"
 
 
-def test_a_paused_command_of_a_client_that_left_does_not_run(make_node):
-    node, connect = make_node(maxclients=LIMIT)
+def test_a_paused_command_of_a_client_that_left_does_not_run(make_listening):
+    node, connect = make_listening(maxclients=LIMIT)
     watcher = node.client()
     watcher.execute_command("CLIENT", "PAUSE", 600_000, "WRITE")
     give_up(connect, "tcp", resp("INCR", "k"), watcher)
@@ -95,8 +64,8 @@ def test_a_paused_command_of_a_client_that_left_does_not_run(make_node):
 
 
 @pytest.mark.parametrize("proxies", [1, 2])
-def test_the_open_file_limit_lowers_maxclients(make_node, proxies):
-    node, connect = make_node(proxies=proxies, rlimits={resource.RLIMIT_NOFILE: 160})
+def test_the_open_file_limit_lowers_maxclients(make_listening, proxies):
+    node, connect = make_listening(proxies=proxies, rlimits={resource.RLIMIT_NOFILE: 160})
     watcher = node.client()
     limit = int(watcher.config_get("maxclients")["maxclients"])
     assert 80 * proxies < limit < 160 * proxies

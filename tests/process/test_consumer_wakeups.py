@@ -9,8 +9,9 @@ import signal
 import pytest
 
 from harness import await_event, process_state
-from test_narrowed_pops import GROUPS, Scene
-from test_pipeline_order import call, pipeline, stopped
+from support.blocking import GROUPS, Scene
+from support.processes import stopped
+from support.wires import call, pipeline
 
 POPS = ["BLPOP {b} 0", "BLPOP {a} {b} 0", "BLMOVE {b} {a} LEFT LEFT 0"]
 

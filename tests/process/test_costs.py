@@ -7,7 +7,8 @@ import pytest
 
 import harness
 from prerequisites import unavailable
-from test_groups import cost_of, run, start
+from support.cross_shard import cost_of, start
+from support.wires import run
 
 # Callgrind writes its count to a new file, and resets it, whenever the marker function is called.
 WRAPPER = """#!/bin/sh

@@ -2,8 +2,8 @@
 import time
 
 from harness import await_event
-from test_failover import primary_of
-from test_wakeups import wakeups, write_steadily
+from support.failover import primary_of
+from support.wakeups import wakeups, write_steadily
 
 
 def rates(nodes, role, action):

@@ -15,7 +15,7 @@ import redis
 import harness
 from harness import await_event, descriptors, long_or_short, resp
 from prerequisites import unavailable
-from test_failover import Counter, ask, await_spread, call, connection, owner_of, primary_of, try_call
+from support.failover import Counter, ask, await_spread, call, connection, owner_of, primary_of, try_call
 
 CRASH = ("SIGSEGV", "WORKERLOST", "quarantine")
 OPTIONS = {"core_dump": "no", "enable_debug_command": "yes"}

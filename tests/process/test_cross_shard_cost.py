@@ -2,14 +2,11 @@
 import pytest
 
 from harness import await_event, long_or_short, seeded
-from test_groups import cost_of, run, start
-from test_pipeline_order import call, pipeline, stopped
+from support.cross_shard import cost_of, start, transaction
+from support.processes import stopped
+from support.wires import call, pipeline, run
 
 COUNT_ALL = "for _, key in ipairs(ARGV) do redis.call('INCR', key) end return redis.call('INCR', KEYS[1])"
-
-
-def transaction(*commands):
-    return [("MULTI",), *commands, ("EXEC",)]
 
 
 def test_pipelined_transactions_share_their_round_trips(make_cluster):

@@ -4,10 +4,10 @@ import redis
 
 from harness import await_event
 from modes import MODES
-from test_failover import primary_of
-from test_replicated_functions import library, results
-from test_replicated_users import accepts
-from test_strong_replies import frozen
+from support.failover import primary_of
+from support.functions import library, results
+from support.processes import frozen
+from support.users import accepts
 
 LOAD = ("FUNCTION", "LOAD", library("f", 1))
 SETUSER = ("ACL", "SETUSER", "app", "on", ">pw")

@@ -6,10 +6,9 @@ import threading
 import pytest
 
 from harness import await_event, long_or_short, seeded
-from test_cross_shard_cost import transaction
-from test_groups import run, start
-from test_log import logged
-from test_pipeline_order import call, pipeline
+from support.cross_shard import start, transaction
+from support.wal import logged
+from support.wires import call, pipeline, run
 
 TYPES = ("list", "set", "zset", "text")
 

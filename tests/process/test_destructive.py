@@ -5,8 +5,9 @@ import shutil
 
 import pytest
 from harness import await_event
-from test_archive import archived, await_archived, restore
-from test_log import kill_everything, logged, newest_with_frames, segments
+from support.archives import archived, await_archived, restore
+from support.processes import kill_everything
+from support.wal import logged, newest_with_frames, segments
 
 IN_MOVED_TO = 0x80
 

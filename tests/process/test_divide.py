@@ -5,8 +5,7 @@ import signal
 import time
 
 from harness import children_of, long_or_short, seeded
-from test_checkpoint import LIBRARY
-from test_log import digest, fill, logged, newest_with_frames
+from support.wal import LIBRARY, digest, fill, logged, newest_with_frames
 
 
 def start_with(cluster, shards):

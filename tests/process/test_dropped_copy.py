@@ -4,11 +4,12 @@ import re
 import signal
 
 from harness import await_event, resp
-from test_archive import now_ms, restore, state
-from test_cluster_restore import await_archives, make_archived
-import test_large_family as family
-from test_strong_memory import JOBS, MIB, TIGHT, MeteredRelay, fill_queue
-from test_strong_replies import serving_primary
+from support import state_sync
+from support.archives import now_ms, restore, state
+from support.cluster_archives import await_archives, make_archived
+from support.memory import MIB
+from support.state_sync import STRONG_JOBS, TIGHT_STRONG, MeteredRelay, fill_queue
+from support.strong import serving_primary
 
 EX_DATAERR = 65
 
@@ -43,7 +44,7 @@ def test_a_copy_that_an_earlier_release_dropped_is_awaited_from_all_members(make
 
 
 def test_backups_of_a_strong_replica_fail_while_it_has_made_room(make_mesh, make_cluster, tmp_path):
-    mesh = make_archived(make_mesh, [2, 2, 2], consistency="strong", relayed=True, relay=MeteredRelay, enable_debug_command="yes", **TIGHT).start()
+    mesh = make_archived(make_mesh, [2, 2, 2], consistency="strong", relayed=True, relay=MeteredRelay, enable_debug_command="yes", **TIGHT_STRONG).start()
     primary = fill_queue(mesh)
     primary.redis.execute_command("DEBUG", "DELTA-BYTES", "1mb")
     replica, other = (node for node in mesh if node is not primary)
@@ -68,24 +69,24 @@ def test_backups_of_a_strong_replica_fail_while_it_has_made_room(make_mesh, make
         (node.directory / "wal").rename(tmp_path / f"wal{i}")
         restore(archive, node.directory, *options)
         node.start_again()
-        assert node.client().llen("jobs") == JOBS
+        assert node.client().llen("jobs") == STRONG_JOBS
 
 
 def test_backups_fail_during_a_merge_in_place_which_ends_without_the_source(make_mesh, tmp_path):
-    mesh = make_archived(make_mesh, [1, 1], writers="primary", failover_quorum=1, **{**family.TIGHT, "node_memory": "90mb"}).start()
+    mesh = make_archived(make_mesh, [1, 1], writers="primary", failover_quorum=1, **{**state_sync.TIGHT, "node_memory": "90mb"}).start()
     serving_primary(mesh).redis.config_set("node-memory", "512mb")
-    primary, (replica,) = family.fill(mesh)
+    primary, (replica,) = state_sync.fill(mesh)
     gossip = replica.pid("gossip")
 
     def stop_in_a_merge():
         merges = replica.log().count("is merged from disk")
         os.kill(gossip, signal.SIGSTOP)
         for _ in range(30):
-            primary.redis.pipeline().ltrim(family.QUEUE, 50, -1).rpush(family.QUEUE, *["z" * 10000] * 50).execute()
+            primary.redis.pipeline().ltrim(state_sync.QUEUE, 50, -1).rpush(state_sync.QUEUE, *["z" * 10000] * 50).execute()
         os.kill(gossip, signal.SIGCONT)
         await_event("the merge begins", lambda: replica.log().count("is merged from disk") > merges, every=0.002)
         os.kill(gossip, signal.SIGSTOP)
-        return family.length(replica) is None
+        return state_sync.length(replica) is None
     await_event("gossip is stopped before the merge ends", stop_in_a_merge)
     primary.crash()
     await_archives([replica], now_ms())
@@ -94,5 +95,5 @@ def test_backups_fail_during_a_merge_in_place_which_ends_without_the_source(make
     assert "lacks data" in restore(replica.settings["archive"], tmp_path / "restored", code=EX_DATAERR)
     replica.settings["consistency_wait"] = 1
     replica.start()
-    family.await_length([replica], family.JOBS)
-    assert replica.redis.lindex(family.QUEUE, -1) == "z" * 10000
+    state_sync.await_length([replica], state_sync.JOBS)
+    assert replica.redis.lindex(state_sync.QUEUE, -1) == "z" * 10000

@@ -11,13 +11,12 @@ import redis
 import harness
 from harness import await_event, receive, receive_line, resp
 from monitoring import program
-from test_connection_limits import FULL, STALLED, fixture_make_node, stopped_worker
-from test_discovery import await_primary, connect as connect_to, start
-from test_isolation import Outage
-from test_pipeline_order import call, connect as connect_to_each, pipeline, stopped
-from test_strong_replies import serving_primary
-
-__all__ = ["fixture_make_node"]
+from support.blocking import POPS, STALLED, STREAM, await_clients, has_job
+from support.discovery import await_primary, connect as connect_to, start
+from support.listeners import FULL
+from support.processes import Outage, stopped, stopped_worker
+from support.strong import serving_primary
+from support.wires import call, connect as connect_to_each, pipeline
 
 JOB = b"x" * 100_000
 JOB_REPLY = b"$%d\r\n%s\r\n" % (len(JOB), JOB)
@@ -54,8 +53,8 @@ def await_alone(admin):
 
 
 @pytest.mark.parametrize("kind", ["tcp", "tls", "unix"])
-def test_replies_outlast_the_connection(make_node, kind):
-    node, connect = make_node()
+def test_replies_outlast_the_connection(make_listening, kind):
+    node, connect = make_listening()
     admin = node.client()
     causes = {
         "QUIT": (resp("QUIT"), lambda: None),
@@ -84,8 +83,8 @@ def test_replies_outlast_the_idle_timeout(make_cluster):
     assert consume(consumer) == FEW
 
 
-def test_replies_outlast_a_shutdown(make_node):
-    node, connect = make_node(shutdown_deadline_ms=120_000)
+def test_replies_outlast_a_shutdown(make_listening):
+    node, connect = make_listening(shutdown_deadline_ms=120_000)
     admin, idle = node.client(), connect("tcp")
     consumers = [(connect(kind), count) for kind in ("tcp", "unix") for count in (FEW, MANY)]
     for consumer, count in consumers:
@@ -155,8 +154,8 @@ def test_a_client_may_send_its_whole_pipeline_before_it_reads(make_cluster):
     assert consume(consumer) == MANY and not node.client().exists("late")
 
 
-def test_a_refused_client_can_send_its_request_and_read_why(make_node):
-    node, connect = make_node(maxclients=1)
+def test_a_refused_client_can_send_its_request_and_read_why(make_listening):
+    node, connect = make_listening(maxclients=1)
     assert node.client().ping()
     for kind in "tcp", "tls", "unix":
         with connect(kind) as s:
@@ -196,8 +195,8 @@ def check_pipeline_runs(admin, connect):
 
 
 @pytest.mark.parametrize("kind", ["tcp", "tls", "unix"])
-def test_commands_outlast_their_sender(make_node, kind):
-    node, connect = make_node(shards=4)
+def test_commands_outlast_their_sender(make_listening, kind):
+    node, connect = make_listening(shards=4)
     check_pipeline_runs(node.client(), lambda: connect(kind))
 
 
@@ -207,8 +206,8 @@ def test_commands_outlast_a_sender_on_primary_port(make_mesh):
 
 
 @pytest.mark.parametrize("kind", ["tcp", "tls", "unix"])
-def test_input_in_the_socket_outlasts_a_failed_write(make_node, kind):
-    node, connect = make_node()
+def test_input_in_the_socket_outlasts_a_failed_write(make_listening, kind):
+    node, connect = make_listening()
     admin, producer = node.client(), connect(kind)
     with stopped_worker(node):
         producer.sendall(resp("INCR", STALLED) + resp("INFO", "keyspace") + PIPELINE[:1000])
@@ -330,26 +329,10 @@ def test_a_push_on_another_proxy_does_not_pass_the_end_of_a_pop(make_cluster, le
         assert ask(producer, "DEL", STALLED).startswith(b":1\r\n")
 
 
-LIST, SORTED, STREAM = ("RPUSH", STALLED, "job"), ("ZADD", STALLED, 1, "job"), ("XADD", STALLED, "1-1", "job", 1)
-READ_GROUP = ("XREADGROUP", "GROUP", "g", "c", "BLOCK", 0)
-POPS = [(LIST, ("BRPOP", STALLED, 0)), (LIST, ("BLPOP", "a", STALLED, 0)), (LIST, ("BLMPOP", 0, 1, STALLED, "LEFT", "COUNT", 2)),
-        (LIST, ("BLMOVE", STALLED, "{b}taken", "LEFT", "LEFT", 0)), (LIST, ("BRPOPLPUSH", STALLED, "a", 0)),
-        (SORTED, ("BZPOPMIN", STALLED, 0)), (SORTED, ("BZMPOP", 0, 2, "a", STALLED, "MAX")),
-        (STREAM, (*READ_GROUP, "NOACK", "STREAMS", STALLED, ">")), (STREAM, (*READ_GROUP, "STREAMS", "a", STALLED, ">", ">"))]
-
-
 def empty_the_queues(admin, push):
     call(admin, "FLUSHALL")
     for key in (STALLED, "a") * (push is STREAM):
         call(admin, "XGROUP", "CREATE", key, "g", "$", "MKSTREAM")
-
-
-def await_clients(admin, field, count):
-    await_event(f"{field} is {count}", lambda: f"\n{field}:{count}\r".encode() in call(admin, "INFO", "clients"))
-
-
-def has_job(admin, push):
-    return bool(call(admin, *(("XREADGROUP", "GROUP", "g", "c", "STREAMS", STALLED, ">") if push is STREAM else ("EXISTS", STALLED))))
 
 
 @pytest.mark.parametrize("leave", [socket.socket.close, reset])

@@ -13,9 +13,9 @@ import redis
 from harness import BIN, await_event, cpu_seconds, long_or_short, process_state, resp, seeded
 from installation import install_with_failing_worker
 from power import Disk
-from test_archive import archive, archived, await_archived, now_ms, place, state  # noqa: F401
-from test_checkpoint import LIBRARY, checkpoints
-from test_log import MODES, kill_everything, logged, takes_writes
+from support.archives import archived, await_archived, now_ms, state
+from support.processes import kill_everything
+from support.wal import LIBRARY, MODES, checkpoints, logged, takes_writes
 
 
 class Node:

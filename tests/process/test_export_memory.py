@@ -10,37 +10,12 @@ import tempfile
 
 import pytest
 from harness import BIN, await_event, children_of, long_or_short, status_kib
-from test_types import COUNT, TYPES, add
+from support.exports import contents, loaded, run_exporter
+from support.memory import measure
+from support.type_samples import COUNT, TYPES, add
 
 MIB = 1 << 20
 LATER_MS = 4102444800000
-
-
-def contents(node):
-    """The digest, and the expiry times, of which it has only the presence."""
-    times = {}
-    for db in 0, 1:
-        client = node.client(db=db)
-        for key in client.keys():
-            times[db, key] = [client.execute_command("PEXPIRETIME", key)]
-            if client.type(key) == "hash":
-                fields = sorted(client.hkeys(key))
-                times[db, key] += client.execute_command("HPEXPIRETIME", key, "FIELDS", len(fields), *fields)
-        client.connection_pool.disconnect()
-    return node.client().execute_command("DEBUG", "DIGEST"), times
-
-
-def run_exporter(directory, *options, **environment):
-    """With 32 KiB for data, small values take the paths of large ones."""
-    return subprocess.run([BIN / "bulkhead-export", "--memory", "65536", *options, directory], capture_output=True,
-                          env={**os.environ, **environment}, timeout=300, check=False)
-
-
-def loaded(node, path, done):
-    assert done.returncode == 0, done.stderr
-    path.write_bytes(done.stdout)
-    node.ctl("import", "--flush", str(path))
-    return contents(node)
 
 
 @pytest.fixture
@@ -145,13 +120,6 @@ SHAPES = {
     "list": lambda i: ("RPUSH", "k", VALUE),
     "string": lambda i: ("SETRANGE", "k", (80 * MIB) - i * len(VALUE), VALUE),
 }
-
-
-def measure(node, limit):
-    """Sets node-memory, and returns the memory in use as measured after that."""
-    node.client().config_set("node-memory", limit)
-    await_event("a new measurement", lambda: node.status()["memory"]["limit"] == limit)
-    return node.status()["memory"]["used"]
 
 
 @pytest.mark.parametrize("shape, appendonly, policy", [("family", "no", "allkeys-lru"), ("hash", "yes", "noeviction"),

@@ -1,6 +1,5 @@
 """The supervisor itself ends, in order or not, and the next one goes on with the memory that the service
 manager kept: see docs/adr/0006. manager.py stands for systemd."""
-import contextlib
 import os
 import random
 import re
@@ -11,46 +10,11 @@ import time
 from pathlib import Path
 
 import harness
-import manager
 import pytest
 import redis
 from harness import await_event, children_of, environment_seed, long_or_short, step_kill
-
-
-@pytest.fixture
-def service(make_cluster, tmp_path):
-    """Makes nodes whose descriptors are kept by a service manager."""
-    managers = []
-
-    def make(store_max=512, **options):
-        managers.append(manager.Manager(tmp_path / f"notify{len(managers)}", store_max))
-        return make_cluster(manager=managers[-1], **options)
-    yield make
-    for m in managers:
-        m.end()
-
-
-def make_rng():
-    seed = environment_seed()
-    return random.Random(seed)
-
-
-def kill_all(cluster, rng):
-    """SIGKILL to the supervisor and all that it has started, in any order, as a control group is killed."""
-    supervisor = cluster.process.pid
-    os.kill(supervisor, signal.SIGSTOP)  # it must not replace what dies before itself
-    await_event("it starts nothing more", lambda: harness.process_state(supervisor) in "TZ")
-    victims = [supervisor, *children_of(supervisor)]
-    rng.shuffle(victims)
-    for pid in victims:
-        with contextlib.suppress(ProcessLookupError):
-            os.kill(pid, signal.SIGKILL)
-    cluster.process.wait()
-    return victims
-
-
-def starts(cluster):
-    return [r["start"] for r in cluster.status()["roles"] if r["role"] == "worker"]
+from support.processes import kill_all
+from support.service_manager import assert_held, make_rng, starts
 
 
 def test_what_is_kept(service):
@@ -357,16 +321,6 @@ def test_crash_list_and_quarantine_are_kept(service):
     assert "SIGSEGV" not in cluster.ctl("crash", "list") and "deadbeef" not in cluster.ctl("quarantine", "list")
     assert crash_worker(cluster, ("DEBUG", "SEGFAULT")).startswith("WORKERLOST")
     assert cluster.ctl("crash", "list").splitlines()[-1].split()[0] == "3", "ids are not used again"
-
-
-def assert_held(cluster, words):
-    """The start fails with its cause, and with the status after which systemd retries and keeps the store."""
-    cluster.launch()
-    assert cluster.process.wait(60) == 75
-    assert words in cluster.log() and "data is still kept" in cluster.log()
-    await_event("the manager hears of it", lambda: cluster.manager.has_said("STATUS=Failed, keeping the data: "))
-    cluster.manager.settle()
-    cluster.manager.messages.clear()
 
 
 def test_what_does_not_fit_is_refused_and_kept(service):

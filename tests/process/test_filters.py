@@ -1,16 +1,13 @@
 """Filters under kills and restarts, in import, and beside the other features of a cluster."""
 import contextlib
-import sys
 
 import pytest
 import redis
 
 import harness
 from harness import await_event
-
-sys.path.append(str(harness.TOP / "tests/integration"))
-import filter_model  # pylint: disable=wrong-import-position,wrong-import-order
-from wire import Connection, encode  # pylint: disable=wrong-import-position,wrong-import-order
+import filter_model
+from wire import Connection, encode
 
 
 def test_agrees_with_the_model_through_kills_and_restarts(make_cluster):

@@ -6,8 +6,8 @@ import socket
 
 import pytest
 from harness import TOP, await_event
-from test_format_v1 import contents, libraries, unpack, value_of
-from test_log import logged
+from support.stored_formats import contents, libraries, unpack, value_of
+from support.wal import logged
 
 FIXTURES = TOP / "tests/fixtures/v4"
 READS = {"ReJSON-RL": ["JSON.GET"], "MBbloom--": ["BF.MEXISTS", *range(900)], "MBbloomCF": ["CF.MEXISTS", *range(900)],

@@ -9,7 +9,7 @@ import pytest
 import harness
 from monitoring import program
 from prerequisites import BUILD, conda_install
-from test_applications import provide
+from support.applications import provide
 
 
 @pytest.fixture(scope="module")

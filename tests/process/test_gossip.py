@@ -16,19 +16,10 @@ import plain_client
 import manager
 from cluster import SECRET
 from harness import await_event, receive_line, resp
-from test_failover import primary_of
+from support.failover import primary_of
+from support.processes import stopped
 
 MEMBER = ["node-id=1", f"cluster-secret={SECRET}"]
-
-
-@contextlib.contextmanager
-def stopped(node, role, index=0):
-    pid = node.pid(role, index)
-    os.kill(pid, signal.SIGSTOP)
-    await_event(f"{role} is stopped", lambda: harness.process_state(pid) == "T")
-    yield
-    if harness.process_state(pid) == "T":
-        os.kill(pid, signal.SIGCONT)
 
 
 def dialer_of(node):

@@ -6,37 +6,17 @@ import threading
 
 import pytest
 
-import test_strong_replies as strong
 import plain_client
 from harness import await_event, long_or_short, seeded
 from power import Disk
-from test_log import kill_everything, logged
-from test_pipeline_order import SHARDS, allow_early_reply, call, connect, pipeline, stopped
+from support import failover, processes, strong
+from support.cross_shard import LIBRARY, SHARDS, cost_of, start
+from support.processes import kill_everything, stopped
+from support.wal import logged
+from support.wires import allow_early_reply, await_pause, call, connect, lines, pipeline, run, send
 from wire import Closed, Connection  # pylint: disable=wrong-import-order
 
-LIBRARY = """#!lua name=groups
-redis.register_function('push', function(keys, args) return redis.call('RPUSH', keys[1], args[1]) end)
-redis.register_function('push_all', function(keys, args)
-  for _, key in ipairs(keys) do redis.call('RPUSH', key, args[1]) end
-  return redis.call('LLEN', keys[#keys])
-end)
-redis.register_function('tell', function(keys, args)
-  for i = 1, args[2] do redis.call('PUBLISH', keys[i % #keys + 1], args[1] .. ':' .. i) end
-end)
-redis.register_function('spin', function() while true do end end)"""
-# The supervisor must not replace a process that a test has stopped.
-NODE = {"shards": SHARDS, "proxies": 2, "worker_stall_ms": 60000}
 FRESH = itertools.count()
-
-
-def start(make_cluster, **settings):
-    """Returns the node, a key of each shard, and two connections to one proxy.
-
-    The connections are new, because a slow request would keep the next one out of a group."""
-    cluster = make_cluster(**NODE | settings)
-    call(connect(cluster, 1)[0][0], "FUNCTION", "LOAD", LIBRARY)
-    wire, other = (Connection(0, timeout=60, sock=s) for s in cluster.connect_to_proxies(2)[0])
-    return cluster, [cluster.keys_on(shard, 1)[0] for shard in range(cluster.shards)], wire, other
 
 
 def push(key, value):
@@ -46,11 +26,6 @@ def push(key, value):
 def push_undeclared(declared, key, value):
     """A script that the proxy has not seen before, and that uses a key which it does not declare."""
     return ("EVAL", f"return redis.call('RPUSH', ARGV[1], ARGV[2]) -- {next(FRESH)}", "1", declared, key, str(value))
-
-
-def run(wire, *commands):
-    pipeline(wire, *commands)
-    return [wire.read() for _ in commands]
 
 
 @pytest.mark.parametrize("kind", ["FCALL", "multi-shard script", "LMOVE", "MULTI", "WATCH", "multi-shard WATCH", "PUBLISH", "keyspace events", "SCAN",
@@ -213,17 +188,6 @@ def test_a_transaction_reads_the_keys_of_other_shards_without_round_trips(make_c
     assert cluster.client().info("bulkhead")["cross_shard_round_trips"] < 30
 
 
-def cost_of(wire, *commands):
-    """Returns the replies, the round trips between workers, and the commands that were sent again."""
-    def counters():
-        fields = dict(line.split(b":", 1) for line in call(wire, "INFO", "everything").split() if b":" in line)
-        return int(fields[b"cross_shard_round_trips"]), int(fields[b"commands_sent_again"])
-
-    before = counters()
-    replies = run(wire, *commands)
-    return replies, *(now - then for now, then in zip(counters(), before))
-
-
 def test_the_shard_that_writes_coordinates_a_transaction(make_cluster):
     _, (a, *others), wire, _ = start(make_cluster)
     call(wire, "SADD", a, "member")
@@ -278,14 +242,6 @@ def test_held_replies_leave_although_a_later_command_is_slow(make_cluster, slow)
         pipeline(wire, ("ECHO", "first"), ("INCR", a), *later)
         assert [wire.read(), wire.read()] == [b"first", 1]
     assert [wire.read(), wire.read()] == [1, 2]
-
-
-def await_pause(cluster):
-    """A proxy puts its questions to the others in order, so the second CLIENT LIST follows the pause everywhere."""
-    clients = [Connection(0, timeout=60, sock=sockets[0]) for sockets in cluster.connect_to_proxies(1).values()]
-    await_event("the pause is asked for", lambda: b"cmd=client|pause" in call(clients[0], "CLIENT", "LIST"))
-    for client in clients:
-        call(client, "CLIENT", "LIST")
 
 
 def test_a_pause_holds_the_members_that_are_sent_again(make_cluster):
@@ -421,7 +377,7 @@ def test_answered_members_survive_a_power_failure(make_cluster, tmp_path):
 
 def test_in_strong_mode_members_wait_for_the_majority(make_mesh):
     _, primary, replicas = strong.start(make_mesh, (2, 4, 2), worker_stall_ms=600000)
-    assert strong.call(primary, "FUNCTION", "LOAD", LIBRARY) == "groups"
+    assert failover.call(primary, "FUNCTION", "LOAD", LIBRARY) == "groups"
     writer, = writers_of(primary, [Connection(0, timeout=60, sock=primary.connect())])
     for _ in range(long_or_short(200, 3)):
         writer.await_progress()
@@ -430,9 +386,9 @@ def test_in_strong_mode_members_wait_for_the_majority(make_mesh):
         strong.await_stale(replicas, list(map(str, expected)), "LRANGE", key, 0, -1)
 
     (a,), (b,) = primary.keys_on(0, 1, "a"), primary.keys_on(1, 1, "b")
-    with strong.frozen_workers(replicas):
-        link = strong.send(primary, push(a, 1), push(b, 1), ("LMOVE", a, b, "LEFT", "LEFT"), ("EXISTS", a, b), ("LLEN", b))
-        codes = [line.split()[0] for line in strong.lines(link, 5)]
+    with processes.frozen_workers(replicas):
+        link = send(primary, push(a, 1), push(b, 1), ("LMOVE", a, b, "LEFT", "LEFT"), ("EXISTS", a, b), ("LLEN", b))
+        codes = [line.split()[0] for line in lines(link, 5)]
     # Behind a request that was sent alone, the others are refused without having run.
     assert codes[0] == "-UNCERTAIN" and set(codes[1:3]) <= {"-UNCERTAIN", "-NOQUORUM"} and codes[3:] == ["-NOQUORUM"] * 2
 

@@ -10,7 +10,6 @@ import signal
 import socket
 import struct
 import subprocess
-import sys
 import threading
 import time
 from pathlib import Path
@@ -22,18 +21,12 @@ from certificates import Authority
 from harness import await_event, descriptors, long_or_short, resp
 from installation import install, replace
 from prerequisites import npm_install
-
-sys.path.append(str(harness.TOP / "tests/integration"))
-from wire import Closed, Connection  # pylint: disable=wrong-import-position
+from support.blocking import await_blocked
+from support.wires import await_read, wire
+from wire import Closed, Connection
 
 RESTART, UPGRADE = ("restart", "proxy", "0"), ("upgrade",)
 both_ways = pytest.mark.parametrize("how", [RESTART, UPGRADE], ids=["restart", "upgrade"])
-
-
-def wire(cluster, protocol=2, sock=None):
-    connection = Connection(cluster.port, protocol, sock=sock or cluster.connect())
-    assert connection("PING") == "PONG"
-    return connection
 
 
 def listed(admin):
@@ -42,18 +35,6 @@ def listed(admin):
     own = admin("CLIENT", "ID")
     rows = [dict(field.split("=", 1) for field in line.split()) for line in admin("CLIENT", "LIST").decode().splitlines()]
     return {int(row["id"]): {name: row[name] for name in steady} for row in rows if int(row["id"]) != own}
-
-
-def await_blocked(admin, count):
-    await_event(f"{count} clients are blocked", lambda: f"blocked_clients:{count}\r\n".encode() in admin("INFO", "clients"))
-
-
-def await_read(connection):
-    """Waits until the kernel's queues are empty at both ends of the connection."""
-    ports = {f"0100007F:{address[1]:04X}" for address in (connection.sock.getsockname(), connection.sock.getpeername())}
-    await_event("the proxy has read the input", lambda: all(
-        row[4] == "00000000:00000000" for row in map(str.split, Path("/proc/net/tcp").read_text().splitlines())
-        if set(row[1:3]) == ports))
 
 
 def is_closed(connection):

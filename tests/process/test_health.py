@@ -3,7 +3,6 @@ import contextlib
 import json
 import os
 import re
-import resource
 import shutil
 import signal
 
@@ -14,20 +13,12 @@ import certificates
 import harness
 from harness import await_event
 from monitoring import parse, request
+from support.disks import file_size_limit
+from support.health import await_conditions, conditions
 
 ROWS = re.findall(r'^CONDITION\(\w+, "(\w+)", (\w+)\)', (harness.TOP / "src/supervisor/health/conditions.def").read_text(), re.M)
 SEVERITY = {name: "error" if severity == "ERROR" else "warning" for name, severity in ROWS}
 IMPAIRING = {name for name, severity in ROWS if severity == "HARM"}
-
-
-def conditions(node):
-    return node.status()["conditions"]
-
-
-def await_conditions(node, *names):
-    """Waits until the node has these conditions and no others, and returns them."""
-    await_event(f"the conditions are {names}", lambda: tuple(c["condition"] for c in conditions(node)) == names, every=0.02)
-    return conditions(node)
 
 
 def check_all_views(node, *names):
@@ -61,16 +52,6 @@ def check_all_views(node, *names):
         return page.get("state") == state and [c["text"] for c in page["conditions"]] == [c["text"] for c in found]
     await_event("the page agrees", page_agrees, every=0.05)
     return health.stdout
-
-
-@contextlib.contextmanager
-def file_size_limit(pid, size):
-    _, hard = resource.prlimit(pid, resource.RLIMIT_FSIZE)
-    resource.prlimit(pid, resource.RLIMIT_FSIZE, (size, hard))
-    try:
-        yield
-    finally:
-        resource.prlimit(pid, resource.RLIMIT_FSIZE, (hard, hard))
 
 
 def test_a_stalled_wal_is_reported_and_logged(make_cluster, tmp_path):

@@ -5,7 +5,7 @@ import pytest
 
 from harness import await_event
 from slow_link import SlowRelay
-from test_failover import fail_over, primary_of
+from support.failover import fail_over, primary_of
 
 
 def await_condition(node, name, status):

@@ -5,7 +5,6 @@ import os
 import random
 import shutil
 import signal
-import socket
 import time
 
 import pytest
@@ -14,130 +13,11 @@ import redis
 import cluster
 from harness import await_event, process_state, seeded
 from power import Disk
-from test_failover import ask, await_spread, call, connection, owner_of, primary_of, try_call
-from test_strain import SlowRelay
-
-FAR = 4000000000000  # an expiry in ms
-
-
-def run(node, *commands):
-    """One at a time, on one connection. A list of commands is a transaction."""
-    with connection(node.port) as link:
-        for command in commands:
-            for words in [("MULTI",), *command, ("EXEC",)] if isinstance(command, list) else [command]:
-                link.send_command(*words)
-                link.read_response()
-
-
-def confirm(node, peers):
-    assert call(node, "WAIT", peers, 60000) == peers
-
-
-def crash_with_unsent(old, *commands):
-    gossip = old.pids()["gossip", 0]
-    old.allowed_errors += [r"gossip 0 .*killed by SIGKILL"]  # if the supervisor lives to see it
-    with connection(old.port) as link:
-        os.kill(gossip, signal.SIGSTOP)  # the lease lasts for half a second, so they go in one pipeline
-        words = [w for c in commands for w in ([("MULTI",), *c, ("EXEC",)] if isinstance(c, list) else [c])]
-        link.send_packed_command(link.pack_commands(words))
-        for _ in words:
-            link.read_response()
-    old.process.send_signal(signal.SIGSTOP)
-    os.kill(gossip, signal.SIGKILL)
-    old.crash()
-
-
-def allow_failover(nodes, is_allowed):
-    """A primary that a loaded machine holds up is not replaced while one of its peers refuses that."""
-    for node in nodes:
-        run(node, ("CONFIG", "SET", "down-after-milliseconds", 2000 if is_allowed else 120000))
-
-
-class Failover:
-    """Both primaries lead while they are apart, so the former one can take its time to write. A third node stays with the successor,
-    and allows no further failover."""
-
-    def __init__(self, make_mesh, *before, shards=(2, 3), prepare=lambda node: None, **options):
-        self.mesh = make_mesh(shards, relayed=True, writers="primary", failover_quorum=1, **options)
-        self.old = primary_of(self.mesh)
-        rest = [node for node in self.mesh if node is not self.old]
-        patient = rest if len(shards) > 2 else []
-        allow_failover(patient, False)
-        prepare(self.old)
-        run(self.old, ("SET", "first", 1), *before)
-        confirm(self.old, len(rest))
-        allow_failover(patient, True)
-        self.mesh.partition([self.old], rest)
-        self.new = primary_of(rest)
-        allow_failover(set(patient) - {self.new}, False)
-        self.replica = next((node for node in rest if node is not self.new), None)
-        self.states = self.replica and states_received(self.replica)
-
-    def restart_old(self):
-        assert call(self.old, "WAITAOF", 1, 0, 60000)[0] == 1
-        self.old.crash()
-        self.old.start()
-
-    def heal(self):
-        """Returns the keys of database 0, on which all nodes agree. The third one must get there without a state sync."""
-        self.mesh.heal()
-        assert primary_of(self.mesh) is self.new
-        data = converged(self.mesh, self.new)
-        assert self.replica is None or states_received(self.replica) == self.states
-        return data
-
-
-WITH_REPLICA = (2, 3, 2)  # shards
-
-
-def states_received(node):
-    return sum(peer["states_received"] for peer in node.cluster_status()["peers"])
-
-
-def converged(mesh, primary):
-    run(primary, ("SET", "last", 1))
-    confirm(primary, len(mesh) - 1)
-    data = {key.decode(): item for (db, key), item in cluster.await_equal(mesh).items() if db == 0}
-    return {key: item for key, item in data.items() if key not in ("first", "last")}
-
-
-def values(data):
-    return {key: item.value for key, item in data.items()}
-
-
-def files(node):
-    await_event("no file is pending", lambda: not list(node.directory.glob("unsent/*.pending")), every=0.05)
-    return sorted(node.directory.glob("unsent/*.resp"))
-
-
-def saved(node):
-    """Returns the transactions in the node's files, each a list of commands as text. So is a command outside MULTI."""
-    transactions, is_open = [], False
-    for path in files(node):
-        with path.open("rb") as file:
-            while head := file.readline():
-                words = [file.read(int(file.readline()[1:]) + 2)[:-2].decode("latin1") for _ in range(int(head[1:]))]
-                if words[0] not in ("SELECT", "ECHO") and not is_open:
-                    transactions.append([])
-                if words[0] in ("MULTI", "EXEC"):
-                    is_open = words[0] == "MULTI"
-                elif words[0] not in ("SELECT", "ECHO"):
-                    transactions[-1].append(" ".join(words))
-    return transactions
-
-
-def replay(node, paths):
-    """Returns the errors."""
-    with socket.create_connection(("127.0.0.1", node.port), 60) as s:
-        s.sendall(b"".join(path.read_bytes() for path in paths) + b"ECHO replayed\r\n")
-        replies = b""
-        while not replies.endswith(b"replayed\r\n"):
-            replies += s.recv(1 << 16)
-    return [line for line in replies.split(b"\r\n") if line.startswith(b"-")]
-
-
-def conditions(node):
-    return {c["condition"]: c["detail"] for c in node.status()["conditions"]}
+from slow_link import SlowRelay
+from support.failover import ask, await_spread, call, connection, owner_of, primary_of, try_call
+from support.health import condition_details
+from support.unsent_writes import (FAR, WITH_REPLICA, Failover, confirm, converged, crash_with_unsent, files, is_torn, read,
+                                   replay, run, saved, tear, values)
 
 
 @pytest.mark.parametrize("options", [{}, {"consistency": "causal"}], ids=str)
@@ -155,10 +35,10 @@ def test_a_primary_that_restarts_undoes_nothing(make_mesh, options):
     assert values(data) == {"token": b"new", "stock": b"0", "jobs": [b"a"], "hits": b"111", "new": b"kept"}
     assert data["token"].expiry == FAR
     assert sorted(saved(old)) == [["INCRBY stock -3"], ["SET session two"], ["SET token old"]]
-    assert conditions(old)["unsent_writes"] == "1 files"
+    assert condition_details(old)["unsent_writes"] == "1 files"
     assert replay(new, files(old)) == [] and call(new, "MGET", "session", "stock") == ["two", "-3"]
     files(old)[0].unlink()
-    await_event("health is content", lambda: "unsent_writes" not in conditions(old), every=0.1)
+    await_event("health is content", lambda: "unsent_writes" not in condition_details(old), every=0.1)
 
 
 # key: (before the failover, unsent, on the successor). The second conflicts with the third.
@@ -434,7 +314,7 @@ def test_progress_that_the_merge_would_discard_is_saved_and_jobs_arrive(make_mes
         primary_of([f.new.start()])
     assert {key: len(elements(item)) for key, item in f.heal().items()} == dict.fromkeys(cases, 3)
     assert len(saved(f.old)) == len(cases) and ["INCRBY done 1", "XACK counted g 1-1"] in map(sorted, saved(f.old))
-    assert "unsent_writes" in conditions(f.old)
+    assert "unsent_writes" in condition_details(f.old)
     live = [key for key in cases if key != "destroyed"]
     assert [call(f.new, "XPENDING", key, "g")[0] for key in live] == [1] * 5
     assert replay(f.new, files(f.old)) == []
@@ -690,7 +570,7 @@ def test_a_successor_that_has_restarted_saves_what_is_in_doubt(make_mesh):
     assert sorted(saved(f.old)) == [["RPUSH deleted list b"], ["RPUSH replaced list b"], ["SET session two"],
                                     ["XADD deleted stream 2-1 f b"], ["XADD replaced stream 2-1 f b"]]
     f.old.stop()
-    assert "unsent_writes" in conditions(f.old.start())
+    assert "unsent_writes" in condition_details(f.old.start())
 
 
 def test_a_crowded_record_still_shows_a_removal(make_mesh):
@@ -705,15 +585,15 @@ def test_nothing_merges_before_the_file_is_durable(make_mesh):
     f = Failover(make_mesh, ("SET", "session", "one"))
     run(f.old, ("SET", "session", "two"), ("RPUSH", "jobs", "a"))
     run(f.new, ("DEL", "session"))
-    await_event("both warn of a second primary", lambda: all("no_majority" in conditions(node) for node in f.mesh), every=0.05)
+    await_event("both warn of a second primary", lambda: all("no_majority" in condition_details(node) for node in f.mesh), every=0.05)
     (f.old.directory / "unsent").write_text("")
     f.old.allowed_errors += ["cannot save the writes of a former primary"]
     f.mesh.heal()
-    await_event("health says why", lambda: conditions(f.old).get("unsent_writes") == "Not a directory", every=0.05)
+    await_event("health says why", lambda: condition_details(f.old).get("unsent_writes") == "Not a directory", every=0.05)
     assert call(f.new, "EXISTS", "session", "jobs") == 0
     (f.old.directory / "unsent").unlink()
     assert values(f.heal()) == {"jobs": [b"a"]} and saved(f.old) == [["SET session two"]]
-    assert "no_majority" not in conditions(f.new)
+    assert "no_majority" not in condition_details(f.new)
 
 
 @pytest.mark.parametrize("priority", [100, 0])
@@ -824,48 +704,6 @@ def test_a_replica_shows_no_part_of_a_transaction(make_mesh):
             assert ask(writer, "MSET", *(word for key in keys for word in (key, round_))) == "OK"
             while (found := set(ask(reader, "MGET", *keys))) != {str(round_)}:
                 assert len(found) == 1
-
-
-def read(node, *words):
-    try:
-        return call(node, *words)
-    except redis.BusyLoadingError:
-        return "LOADING"
-
-
-def is_torn(node):
-    return "half of a transaction" in node.cluster_status().get("primary", {}).get("obstacle", "")
-
-
-def send_one_part(mesh, primary, replica, near, far):
-    """Leaves the replica with priority 0, and with its second worker stopped."""
-    run(replica, ("CONFIG", "SET", "replica-priority", 0))
-    os.kill(replica.pid("worker", 1), signal.SIGSTOP)
-    mesh.partition([primary], [replica])  # a round would wait for that worker, and repair leaves it out
-    await_event("the link is down", lambda: "no_primary" in conditions(replica), every=0.05)
-    run(primary, ("MSET", near, 1, far, 1))
-    mesh.heal()
-    await_event("the replica gives up waiting", lambda: read(replica, "GET", near) == "1", every=0.05)
-
-
-def tear(make_mesh, before=lambda primary: None):
-    """Returns a replica that has restarted with half of an MSET, its stopped primary, and the keys."""
-    mesh = make_mesh([2, 2], relayed=True, writers="primary", failover_quorum=1, appendfsync="always", consistency_wait=1, worker_stall_ms=600000)
-    primary = primary_of(mesh)
-    replica, = (node for node in mesh if node is not primary)
-    near, far = primary.keys_on(0, 1)[0], primary.keys_on(1, 1)[0]
-    run(primary, ("SET", near, 0), ("SET", far, 0))
-    confirm(primary, 1)
-    before(primary)
-    send_one_part(mesh, primary, replica, near, far)
-    for words in ("GET", far), ("MGET", near, far), ("EVAL", "return redis.call('GET', ARGV[1])", 0, far), ("DBSIZE",), ("FT.SEARCH", "i", "*"):
-        assert read(replica, *words) == "LOADING", words
-    await_event("health reports it", lambda: "catching_up" in conditions(replica), every=0.05)
-    replica.crash()
-    primary.crash()
-    run(replica.start(), ("CONFIG", "SET", "replica-priority", 100))
-    await_event("it knows that it is torn", lambda: is_torn(replica), every=0.05)
-    return replica, primary, (near, far)
 
 
 def test_a_torn_replica_hides_the_part_and_does_not_lead_after_a_restart(make_mesh):

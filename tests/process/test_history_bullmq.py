@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from prerequisites import npm_install
-from test_history import Failover, saved
+from support.unsent_writes import Failover, saved
 
 STEPS = Path(__file__).parent / "applications/bullmq_steps.js"
 

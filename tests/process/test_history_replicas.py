@@ -7,11 +7,11 @@ import signal
 import pytest
 
 from harness import await_event, process_state
-from test_export_memory import measure
-from test_failover import ask, call, connection, fail_over, primary_of, try_call
-from test_history import (WITH_REPLICA, Failover, allow_failover, confirm, converged, crash_with_unsent, is_torn, read, run, saved,
-                          states_received, values)
-from test_large_family import await_same_data
+from support.failover import ask, call, connection, fail_over, primary_of, try_call
+from support.memory import measure
+from support.state_sync import await_same_data, states_received
+from support.unsent_writes import (WITH_REPLICA, Failover, allow_failover, confirm, converged, crash_with_unsent, is_torn, read,
+                                   run, saved, values)
 
 KEYS = [f"k{i}" for i in range(8)]  # on all shards
 QUEUE, JOBS = "queue", 60

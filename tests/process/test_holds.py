@@ -4,8 +4,8 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from harness import await_event
-from test_arrival_order import connect
-from test_pipeline_order import call, connect as connect_to_both, pipeline, stopped
+from support.processes import stopped
+from support.wires import call, connect as connect_to_both, connect_one, pipeline
 
 TIMED = [(("BLPOP", "a", 2), None), (("BZPOPMIN", "a", "b", 2), None), (("BLMOVE", "a", "b", "LEFT", "LEFT", 2), None),
          (("XREAD", "BLOCK", 2000, "STREAMS", "a", "$"), None), (("WAIT", 1, 2000), 0)]
@@ -14,7 +14,7 @@ RESTART, RESHARD = ("restart", "proxy", "0"), ("reshard", "3")
 
 def block(node, admin, command):
     """Returns the connection and its id."""
-    wire = connect(node)
+    wire = connect_one(node)
     number = str(call(wire, "CLIENT", "ID"))
     pipeline(wire, command, ("ECHO", "next"))
     await_event("it is received", lambda: b"cmd=client|id" not in call(admin, "CLIENT", "LIST", "ID", number))
@@ -24,7 +24,7 @@ def block(node, admin, command):
 @pytest.mark.parametrize("operation, mode", [(RESTART, "WRITE"), (RESTART, "ALL"), (RESHARD, "WRITE")])
 def test_a_blocked_command_times_out_during_a_pause(make_cluster, operation, mode):
     node = make_cluster(shards=2, proxies=1, appendonly="yes")
-    admin = connect(node)
+    admin = connect_one(node)
     wires = [block(node, admin, command)[0] for command, _ in TIMED]
     call(admin, "CLIENT", "PAUSE", "600000", mode)
     node.ctl(*operation)
@@ -36,7 +36,7 @@ def test_a_blocked_command_times_out_during_a_pause(make_cluster, operation, mod
 
 def test_a_held_pop_can_be_unblocked_and_the_others_keep_waiting(make_cluster):
     node = make_cluster(shards=2, proxies=1)
-    admin = connect(node)
+    admin = connect_one(node)
     (ended, number), (kept, _) = (block(node, admin, ("BLPOP", "a", 0)) for _ in range(2))
     call(admin, "CLIENT", "PAUSE", "600000", "WRITE")
     node.ctl(*RESTART)
@@ -49,7 +49,7 @@ def test_a_held_pop_can_be_unblocked_and_the_others_keep_waiting(make_cluster):
 
 def test_an_unblocked_pop_takes_nothing_when_its_hold_ends(make_cluster):
     node = make_cluster(shards=2, proxies=1)
-    admin = connect(node)
+    admin = connect_one(node)
     wire, number = block(node, admin, ("BLPOP", "a", 0))
     call(admin, "CLIENT", "PAUSE", "600000", "WRITE")
     node.ctl(*RESTART)

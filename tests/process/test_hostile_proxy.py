@@ -3,42 +3,16 @@
 What it says about its own requests is its own affair. The other proxies' clients must not notice, or only for the
 moment that it takes to find the liar out. The lies are written into the running process's memory.
 """
-import struct
 import time
-from pathlib import Path
 
 import pytest
 from harness import IS_LONG, await_event, receive
-from prerequisites import unavailable
+from support.shared_memory import INTENT, LAST_MULTI, TICKET, Page
 
-INTENT, TICKET, LAST_MULTI = 0x40, 0x48, 0x80  # docs/internals/SHM-LAYOUT.md, proxypage
 U64_MAX = 2**64 - 1
 TICKET_MAX, STRIDE = 2**55 - 1, 2**30  # include/bulkhead/ipc/proxypage.h
 LARGE = STRIDE // 2  # a ticket that may be taken
 FOUND_OUT = r"proxy 0 .*it took an invalid ticket", r"proxy 0 .*killed by SIGKILL"
-
-
-class Page:
-    """A segment as the process that writes it sees it; by default a proxy's bakery page."""
-
-    def __init__(self, cluster, slot, role="proxy", kind="proxypage"):
-        self.path = f"/proc/{cluster.pid(role, slot)}/mem"
-        maps = Path(self.path).with_name("maps").read_text()
-        line = next(m for m in maps.splitlines() if f"memfd:bulkhead-{kind}-{slot}" in m and " rw-s" in m)
-        self.base = int(line.split("-")[0], 16)
-
-    def write(self, offset, *values):
-        try:
-            with open(self.path, "r+b", buffering=0) as memory:
-                memory.seek(self.base + offset)
-                memory.write(struct.pack(f"<{len(values)}Q", *values))
-        except PermissionError as e:
-            unavailable(f"the memory of another process cannot be written here: {e}")
-
-    def read(self, offset):
-        with open(self.path, "rb", buffering=0) as memory:
-            memory.seek(self.base + offset)
-            return struct.unpack("<Q", memory.read(8))[0]
 
 
 def honest_load(cluster, slot):

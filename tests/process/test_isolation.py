@@ -9,7 +9,7 @@ import pytest
 
 import harness
 from harness import await_event, receive, resp
-from installation import install_with_failing_worker
+from support.processes import Outage
 
 NOT_EXECUTED = "-LOADING shard unavailable, command not executed"
 MAY_TAKE_EFFECT = "-WORKERLOST shard unavailable, command may still take effect"
@@ -25,33 +25,9 @@ def ask(connection, *commands):
     return replies(connection, len(commands))
 
 
-def await_state(cluster, shard, state):
-    await_event(f"worker {shard} is {state}", lambda: cluster.slot("worker", shard)["state"] == state)
-
-
 def health(cluster):
     done = cluster.ctl("health", check=False)
     return done.returncode, done.stdout
-
-
-class Outage:
-    """A node whose workers can be kept from starting."""
-
-    def __init__(self, make_cluster, tmp_path, **settings):
-        programs = tmp_path / "bin"
-        self.switch = install_with_failing_worker(programs, 1)
-        self.cluster = make_cluster(programs=programs, **settings)
-        self.cluster.expect_errors(r"worker \d.*(exit 1|SIGKILL)")
-
-    def begin(self, shard):
-        self.switch.touch()
-        self.cluster.kill("worker", shard)
-        await_state(self.cluster, shard, "backoff")
-
-    def end(self, shard):
-        self.switch.unlink(missing_ok=True)
-        self.cluster.ctl("restart", "worker", str(shard), check=False)
-        self.cluster.await_all_up()
 
 
 # ---- status ----------------------------------------------------------------------------------------------------

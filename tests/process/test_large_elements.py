@@ -11,8 +11,9 @@ import redis
 from cluster import write_unsent
 from harness import TOOLS, await_event, long_or_short, process_state
 from memory_watch import MemoryWatch
-from test_export_memory import measure
-from test_failover import primary_of, try_call
+from support.failover import primary_of, try_call
+from support.memory import measure
+from support.state_sync import await_empty_spill_files
 
 MIB = 1 << 20
 LIMIT, ELEMENT = 80 * MIB, 40 * MIB
@@ -58,10 +59,6 @@ def within_limit(*nodes, limit=LIMIT):
     watch.ended.set()
     watch.join()
     assert [watch.peaks[node] // MIB for node in nodes if not 0 < watch.peaks[node] < limit] == []
-
-
-def await_empty_spill_files(node):
-    await_event("the spill files are empty", lambda: {path.stat().st_size for path in node.directory.glob("wal/*/spill")} == {0})
 
 
 def start_pair(make_mesh, mode):

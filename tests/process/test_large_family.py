@@ -1,50 +1,17 @@
 """A job queue in one partition that does not fit in memory twice, and writes larger than a shard's backlog."""
-import contextlib
 import time
 
 import pytest
-import redis
 
 from cluster import write_unsent
 from harness import await_event, long_or_short
 from memory_watch import MemoryWatch
-from slow_link import SlowRelay
-from test_export_memory import measure
-from test_failover import try_call
-from test_min_replicas import conditions
-from test_strong_replies import serving_primary
-
-MIB = 1 << 20
-QUEUE, JOBS = "bull:q:wait", 3500
-TIGHT = {"node_memory": "80mb", "peer_backlog_size": "2mb", "cluster_audit_interval": 0, "enable_debug_command": "yes"}
-
-
-def length(node):
-    """Returns None while the node refuses clients."""
-    with contextlib.suppress(redis.ConnectionError):  # includes LOADING
-        return node.redis.llen(QUEUE)
-    return None
-
-
-def await_length(nodes, expected):
-    def has_arrived():
-        lengths = list(map(length, nodes))
-        assert all(each is None or each >= JOBS for each in lengths), "an answer from an incomplete copy"
-        return lengths == [expected] * len(nodes)
-    await_event("the queue has arrived", has_arrived, 120, every=0.02)
-
-
-def fill(mesh):
-    """Returns the writer and the other nodes."""
-    writer = serving_primary(mesh) if mesh[0].settings["writers"] == "primary" else mesh[0]
-    for _ in range(JOBS // 50):
-        writer.redis.rpush(QUEUE, *["x" * 10000] * 50)
-        assert writer.redis.wait(len(mesh) - 1, 50000) == len(mesh) - 1
-    return writer, [node for node in mesh if node is not writer]
-
-
-def push_beyond_the_backlog(node):
-    write_unsent(node, "RPUSH", QUEUE, "y" * (2 * MIB + 1))
+from support.failover import try_call
+from support.health import condition_names
+from support.memory import MIB, measure
+from support.state_sync import (JOBS, QUEUE, TIGHT, NarrowRelay, await_length, await_same_data, fill, length,
+                                push_beyond_the_backlog, set_rate)
+from support.strong import serving_primary
 
 
 @pytest.mark.parametrize("consistency", ["eventual", "strong"])
@@ -119,14 +86,6 @@ def write_bitmap(node, byte, wait=0):
     for piece in reversed(range(PIECES)):
         node.redis.setrange(BITMAP, piece * PIECE, byte * PIECE)
         assert not wait or piece % 5 or node.redis.wait(wait, 50000) == wait
-
-
-def await_same_data(mesh):
-    def digest(node):
-        with contextlib.suppress(redis.ConnectionError):
-            return node.redis.execute_command("DEBUG", "DIGEST")
-        return node
-    await_event("the nodes agree", lambda: len(set(map(digest, mesh))) == 1, 120, every=0.2)
 
 
 @pytest.mark.parametrize("settings", [{"writers": "primary"}, {"writers": "any", "consistency": "causal"}], ids=lambda s: "-".join(s.values()))
@@ -233,15 +192,6 @@ def test_a_shutdown_waits_for_the_state_sync(make_mesh, nodes):
     await_length(replicas, JOBS + 1)
 
 
-class NarrowRelay(SlowRelay):
-    round_trip = loss = 0
-
-
-def set_rate(mesh, rate):
-    for relay in mesh.relays.values():
-        relay.rate = rate
-
-
 def stop_on_a_slow_link(mesh, primary, message):
     """The link recovers once the primary has logged the message."""
     primary.process.terminate()
@@ -284,7 +234,7 @@ def test_a_pause_degrades_health_on_both_nodes(make_mesh):
     replica.settings["consistency_wait"] = 1
     replica.start()
     for node in mesh:
-        await_event("it reports the pause", lambda: "replication_paused" in conditions(node), every=0.05)
+        await_event("it reports the pause", lambda: "replication_paused" in condition_names(node), every=0.05)
         assert node.status()["health"] == "degraded"
     await_length([replica], JOBS)
     replica.redis.config_set("node-memory", "512mb")

@@ -7,15 +7,15 @@ import pytest
 from cluster import await_equal
 from harness import await_event, descriptors, long_or_short
 from memory_watch import MemoryWatch
-from test_export_memory import contents, loaded, measure, run_exporter
-from test_failover import try_call
-from test_fdstore import kill_all, make_rng, service
-from test_history import files
-from test_large_elements import await_empty_spill_files
-from test_large_writes import MODES, assert_same, items, record_traffic, run, start, state_syncs, traffic
-from test_node_memory import OOM_NODE, answer_of
-
-__all__ = ["service"]  # a fixture
+from support.exports import contents, loaded, run_exporter
+from support.failover import try_call
+from support.memory import OOM_NODE, measure
+from support.processes import kill_all
+from support.replies import answer_of
+from support.service_manager import make_rng
+from support.state_sync import await_empty_spill_files, state_syncs
+from support.traffic import MODES, assert_same, items, record_traffic, run, start, traffic
+from support.unsent_writes import files
 
 MIB = 1 << 20
 WIDE = items(200, 100000)

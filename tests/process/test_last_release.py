@@ -4,31 +4,26 @@ import redis
 
 import cluster
 import harness
-import test_history
 from harness import await_event
-from test_convergence import Workload
-from test_failover import primary_of, try_call
-from test_min_replicas import conditions
-from test_rolling_upgrade import await_online
-
-
-def install(link, programs):
-    link.unlink(missing_ok=True)
-    link.symlink_to(programs)
-    return link
+from support import unsent_writes
+from support.failover import primary_of, try_call
+from support.health import condition_names
+from support.membership import await_online
+from support.programs import link_programs
+from support.random_writes import Workload
 
 
 def make_released(make_mesh, released, tmp_path, **settings):
     mesh = make_mesh([2, 1, 2], start=False, **settings)
     for node in mesh:
-        node.programs = install(tmp_path / f"programs{node.node_id}", released)
+        node.programs = link_programs(tmp_path / f"programs{node.node_id}", released)
     for node in mesh.start():
         node.await_catch_up()
     return mesh
 
 
 def upgrade(node, is_in_place):
-    install(node.programs, harness.BIN)
+    link_programs(node.programs, harness.BIN)
     if is_in_place:
         node.ctl("upgrade")
     else:
@@ -47,7 +42,7 @@ def test_filters_wait_for_the_last_member(make_mesh, make_cluster, protocol_3, t
     source = make_cluster().client(decode_responses=False)
     source.execute_command("BF.ADD", "k", "a")
     new, old = mesh = make_mesh([1, 1], start=False)
-    old.programs = install(tmp_path / "programs", protocol_3)
+    old.programs = link_programs(tmp_path / "programs", protocol_3)
     mesh.start()
     old.redis.set("from", "old")
     await_event("the nodes replicate", lambda: new.redis.get("from"))
@@ -65,7 +60,7 @@ def test_filters_wait_for_the_last_member(make_mesh, make_cluster, protocol_3, t
 
 
 def test_a_node_keeps_its_checkpoint_and_wal(make_cluster, older, tmp_path):
-    node = make_cluster(programs=install(tmp_path / "programs", older[0]), appendonly="yes")
+    node = make_cluster(programs=link_programs(tmp_path / "programs", older[0]), appendonly="yes")
     client = node.client()
 
     def write(name):
@@ -86,10 +81,10 @@ def test_a_node_keeps_its_checkpoint_and_wal(make_cluster, older, tmp_path):
 
 
 def test_a_cache_is_upgraded_through_the_wal(make_cluster, released, tmp_path):
-    node = make_cluster(programs=install(tmp_path / "programs", released))
+    node = make_cluster(programs=link_programs(tmp_path / "programs", released))
     client = node.client()
     client.set("k", "v")
-    install(node.programs, harness.BIN)
+    link_programs(node.programs, harness.BIN)
     with pytest.raises(AssertionError, match="the ABI changes(.|\n)*config set appendonly yes"):
         node.ctl("upgrade")
     client.config_set("appendonly", "yes")
@@ -100,9 +95,9 @@ def test_a_cache_is_upgraded_through_the_wal(make_cluster, released, tmp_path):
 
 
 def test_the_way_back_is_an_export(make_cluster, released, tmp_path):
-    node = make_cluster(programs=install(tmp_path / "programs", harness.BIN), appendonly="yes")
+    node = make_cluster(programs=link_programs(tmp_path / "programs", harness.BIN), appendonly="yes")
     node.client().set("k", "v")
-    install(node.programs, released)
+    link_programs(node.programs, released)
     with pytest.raises(AssertionError, match="too old to read this data(.|\n)*export"):
         node.ctl("upgrade")
     node.ctl("export", tmp_path / "back.rdb")
@@ -156,15 +151,15 @@ def test_old_nodes_follow_a_new_successor(make_mesh, released, tmp_path):
     new, replica = (node for node in mesh if node is not old)
     upgrade_member(mesh, new)
     assert try_call(replica, "CONFIG", "SET", "replica-priority", 0) == "OK"
-    test_history.run(old, ("SET", "n", 1))
-    test_history.confirm(old, 2)
-    test_history.crash_with_unsent(old, ("INCR", "n"), ("RPUSH", "jobs", "a"))
+    unsent_writes.run(old, ("SET", "n", 1))
+    unsent_writes.confirm(old, 2)
+    unsent_writes.crash_with_unsent(old, ("INCR", "n"), ("RPUSH", "jobs", "a"))
     assert primary_of([new, replica]) is new
-    test_history.run(new, ("INCR", "n"), ("DEL", "absent"), ("SREM", "absent", 1))  # the old replica gets intents
-    test_history.confirm(new, 1)
+    unsent_writes.run(new, ("INCR", "n"), ("DEL", "absent"), ("SREM", "absent", 1))  # the old replica gets intents
+    unsent_writes.confirm(new, 1)
     old.start()
     await_event("the job arrives", lambda: try_call(new, "LLEN", "jobs") == 1, every=0.05)
-    assert test_history.values(test_history.converged(mesh, new)) == {"n": b"3", "jobs": [b"a"]}
+    assert unsent_writes.values(unsent_writes.converged(mesh, new)) == {"n": b"3", "jobs": [b"a"]}
     assert not any("malformed" in node.log() for node in mesh)
 
 
@@ -172,13 +167,13 @@ def test_an_old_replica_gets_a_primarys_merge_by_state_sync(make_mesh, released,
     """The former primary cannot reach it, so it has no other way to the unsent writes."""
     mesh = make_mesh([2, 1, 2], start=False, relayed=True, writers="primary", failover_quorum=1)
     replica = mesh[2]
-    replica.programs, replica.settings["replica_priority"] = install(tmp_path / "programs", released), 0
-    f = test_history.Failover(lambda *_, **__: mesh.start())
-    test_history.run(f.old, [("RPUSH", "jobs", "a"), ("SET", "n", 1)], ("SET", "session", "old"))
-    test_history.run(f.new, ("SET", "session", "new"))
+    replica.programs, replica.settings["replica_priority"] = link_programs(tmp_path / "programs", released), 0
+    f = unsent_writes.Failover(lambda *_, **__: mesh.start())
+    unsent_writes.run(f.old, [("RPUSH", "jobs", "a"), ("SET", "n", 1)], ("SET", "session", "old"))
+    unsent_writes.run(f.new, ("SET", "session", "new"))
     mesh.partition([f.old, f.new], [f.new, replica])
     await_event("the job arrives", lambda: try_call(replica, "LLEN", "jobs") == 1, every=0.05)
-    assert test_history.values(test_history.converged(mesh, f.new)) == {"n": b"1", "jobs": [b"a"], "session": b"new"}
+    assert unsent_writes.values(unsent_writes.converged(mesh, f.new)) == {"n": b"1", "jobs": [b"a"], "session": b"new"}
     assert not any("malformed" in node.log() for node in mesh)
 
 
@@ -201,7 +196,7 @@ def test_half_a_dataset_without_a_master_opens_and_waits_for_the_operator(make_c
     node = make_cluster(appendonly="yes")
     leave_half_synced(node)
     node.start_again()
-    assert is_loading(node) and "replica_loading" in conditions(node)
+    assert is_loading(node) and "replica_loading" in condition_names(node)
     assert node.stop() == 0
     node.start_again()
     assert is_loading(node)
@@ -238,7 +233,7 @@ def test_an_old_peer_follows_a_large_range(make_mesh, released, tmp_path):
 
 def test_a_member_keeps_its_metadata(make_mesh, released, tmp_path):
     node, = make_mesh([1], start=False, appendonly="yes")
-    node.programs = install(tmp_path / "programs", released)
+    node.programs = link_programs(tmp_path / "programs", released)
     node.start()
 
     def write(number):

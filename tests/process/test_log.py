@@ -16,58 +16,8 @@ import harness
 import pytest
 import redis
 from harness import await_event, long_or_short, seeded
-
-MODES = ["always", "everysec", "no"]
-
-
-def logged(mode="everysec", **settings):
-    return {"appendonly": "yes", "appendfsync": mode, "core_dump": "no", **settings}
-
-
-def kill_everything(cluster):
-    """SIGKILL to all processes at once; the supervisor first, so that it restarts nobody."""
-    cluster.remember_pids()
-    os.kill(cluster.process.pid, signal.SIGSTOP)
-    await_event("the supervisor stands still", lambda: harness.process_state(cluster.process.pid) == "T")
-    children = harness.children_of(cluster.process.pid)
-    for pid in children:
-        with contextlib.suppress(ProcessLookupError):  # it has just given way to a successor
-            os.kill(pid, signal.SIGKILL)
-    await_event("they are dead", lambda: not any(map(harness.is_alive, children)))
-    cluster.process.kill()
-    cluster.process.wait()
-
-
-def segments(cluster, shard):
-    return sorted((cluster.directory / f"wal/shard-{shard}").glob("*.log"))
-
-
-def newest_with_frames(cluster, shard):
-    return [p for p in segments(cluster, shard) if p.stat().st_size > 4096][-1]
-
-
-def fill(cluster):
-    """Keys of all types, on all shards. Their digest."""
-    client = cluster.client()
-    pipe = client.pipeline(transaction=False)
-    for i in range(200):
-        pipe.set(f"s{i}", "v" * i)
-        pipe.rpush(f"l{i % 20}", i, "x" * i)
-        pipe.hset(f"h{i % 20}", f"f{i}", i)
-        pipe.zadd(f"z{i % 20}", {f"m{i}": i})
-        pipe.sadd(f"t{i % 20}", i)
-        pipe.xadd(f"x{i % 20}", {"n": i}, id=f"{i + 1}-1")
-    pipe.execute()
-    client.set("big", b"b" * (20 << 20))
-    client.delete("s7", "s8")
-    client.expire("s9", 100000)
-    client.mset({f"m{i}": i for i in range(50)})
-    client.rename("m0", "r0")
-    return digest(cluster)
-
-
-def digest(cluster):
-    return cluster.client().execute_command("DEBUG", "DIGEST")
+from support.processes import kill_everything
+from support.wal import MODES, Counter, digest, fill, logged, newest_with_frames, segments, takes_writes
 
 
 @pytest.mark.parametrize("mode", MODES)
@@ -145,27 +95,6 @@ def test_a_crashed_worker_loses_its_request_only(make_cluster, mode, _node):
         load.await_progress(20)
     load.stop_clean()
     assert cluster.slot("worker", victim)["start"] == "cold"
-
-
-class Counter(threading.Thread):
-    """INCRs one key until the connection breaks; sets some others, all at once, to its count; and may wait for the
-    disk after each round."""
-
-    def __init__(self, cluster, name, copies=(), waits=False):
-        super().__init__()
-        self.client, self.name_of_key = cluster.client(), name
-        self.copies, self.waits = copies, waits
-        self.answered = self.safe = 0
-        self.start()
-
-    def run(self):
-        with contextlib.suppress(redis.ConnectionError):
-            while True:
-                self.answered = self.client.incr(self.name_of_key)
-                if self.copies:
-                    self.client.mset(dict.fromkeys(self.copies, self.answered))
-                if self.waits and self.client.execute_command("WAITAOF", 1, 0, 0) == [1, 0]:
-                    self.safe = self.answered
 
 
 @pytest.mark.parametrize("mode", MODES)
@@ -478,14 +407,6 @@ def test_a_disk_that_takes_no_more_files(small_disk, make_cluster):
 
 def limit_files_of(cluster, shard, size):
     resource.prlimit(cluster.pid("worker", shard), resource.RLIMIT_FSIZE, (size, resource.RLIM_INFINITY))
-
-
-def takes_writes(client, key):
-    try:
-        return client.set(key, 1)
-    except redis.ResponseError as error:
-        assert "MISCONF" in str(error)
-        return False
 
 
 def test_a_disk_that_refuses_stops_the_shards_that_depend_on_it(make_cluster):

@@ -9,8 +9,9 @@ import time
 import pytest
 import redis
 from harness import await_event, long_or_short, seeded
-from test_fdstore import kill_all, service, starts  # noqa: F401  pylint: disable=unused-import
-from test_log import MODES, Counter, digest, fill, kill_everything
+from support.processes import kill_all, kill_everything
+from support.service_manager import starts
+from support.wal import MODES, Counter, digest, fill
 
 WIDTH = 12  # keys of one MSET, on all shards
 

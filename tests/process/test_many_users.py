@@ -2,9 +2,8 @@
 import pytest
 
 from harness import await_event, long_or_short, seeded
-from test_groups import run
-from test_overrides import crash, crash_and_start
-from test_pipeline_order import call, connect, stopped
+from support.processes import crash, crash_and_start, stopped
+from support.wires import call, connect, run
 from wire import Connection  # pylint: disable=wrong-import-order
 
 

@@ -11,7 +11,7 @@ import pytest
 import cluster
 import harness
 from harness import await_event
-from test_failover import primary_of
+from support.failover import primary_of
 
 MIB = 1 << 20
 # {i} is new in each use and {o} an earlier {i}; {k} is one of a few keys, {n} a number, {v} 200 bytes.

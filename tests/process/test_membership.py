@@ -9,7 +9,7 @@ import redis
 import harness
 from cluster import await_equal
 from harness import await_event
-from test_gossip import stopped
+from support.processes import stopped
 
 
 def members(node):

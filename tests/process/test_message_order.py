@@ -7,7 +7,9 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from harness import await_event
-from test_pipeline_order import SHARDS, call, connect, pipeline, stopped
+from support.cross_shard import SHARDS
+from support.processes import stopped
+from support.wires import call, connect, pipeline
 
 SCRIPT = "for i = 1, #ARGV, 3 do redis.call(ARGV[i], ARGV[i + 1], ARGV[i + 2]) end"
 FORMS = ["sequential", "pipeline", "multi", "script", "mixed"]

@@ -3,16 +3,13 @@ import signal
 
 from harness import await_event
 from slots import await_settled, connect
+from support.health import condition_names
 
 REFUSAL = "NOREPLICAS Not enough good replicas to write."
 
 
 def await_good_peers(node, count):
     await_event(f"{count} peers are good", lambda: node.redis.info("replication")["min_slaves_good_slaves"] == count, every=0.02)
-
-
-def conditions(node):
-    return [c["condition"] for c in node.status()["conditions"]]
 
 
 def test_every_way_to_write_is_refused(make_cluster):
@@ -26,7 +23,7 @@ def test_every_way_to_write_is_refused(make_cluster):
     wire("CONFIG", "SET", "min-slaves-to-write", 1)
     assert node.redis.config_get("min-replicas-*") == {"min-replicas-to-write": "1", "min-replicas-max-lag": "10"}
     await_good_peers(node, 0)
-    assert conditions(node) == ["too_few_replicas"] and node.status()["health"] == "degraded"
+    assert condition_names(node) == ["too_few_replicas"] and node.status()["health"] == "degraded"
 
     for words in (("INCR", "key"), ("MSET", "a", 1, "b", 2), ("FLUSHALL",), ("BLPOP", "list", 0), ("FCALL", "f", 0),
                   ("EVAL", "return redis.call('INCR', 'key')", 0), ("EVAL", "#!lua\nreturn 1", 0)):
@@ -39,21 +36,21 @@ def test_every_way_to_write_is_refused(make_cluster):
     assert wire("PUBLISH", "channel", "message") == 0
 
     wire("CONFIG", "SET", "min-slaves-max-lag", 0)
-    assert wire("INCR", "key") == 2 and not conditions(node)
+    assert wire("INCR", "key") == 2 and not condition_names(node)
 
 
 def test_only_a_peer_that_keeps_up_counts(make_mesh):
     a, b = make_mesh([2, 1], min_replicas_to_write=1, worker_stall_ms=600000)
     wire = connect(a)
     await_good_peers(a, 1)
-    assert wire("WAIT", 1, 0) == 1 and "too_few_replicas" not in conditions(a)
+    assert wire("WAIT", 1, 0) == 1 and "too_few_replicas" not in condition_names(a)
 
     worker, _ = b.kill("worker", 0, signal.SIGSTOP)
     assert wire("INCR", "n") == 1
     wire("CONFIG", "SET", "min-replicas-max-lag", 1)
     assert wire("WAITAOF", 0, 1, 100)[1] == 0
     await_good_peers(a, 0)
-    assert wire.error("INCR", "n") == REFUSAL and "too_few_replicas" in conditions(a)
+    assert wire.error("INCR", "n") == REFUSAL and "too_few_replicas" in condition_names(a)
     b.kill_slot(worker, signal.SIGCONT)
     wire("CONFIG", "SET", "min-replicas-max-lag", 60)
     await_good_peers(a, 1)

@@ -11,12 +11,10 @@ import time
 import pytest
 
 from harness import await_event, process_state, resp
-from test_blocked_first import TURN_S
-from test_groups import run
-from test_isolation import Outage
-from test_pipeline_order import allow_early_reply, call, connect, pipeline, stopped
+from support.blocking import GROUPS, TURN_S, Scene
+from support.processes import Outage, stopped
+from support.wires import allow_early_reply, call, pipeline, run
 
-GROUPS = ["XGROUP CREATE {a} g $ MKSTREAM", "XGROUP CREATE {b} g $ MKSTREAM", "XREADGROUP GROUP g c STREAMS {a} {b} > >"]
 # The setup, the push, and commands that take its element.
 KINDS = {
     "list": ([], "RPUSH {b} job", ["BLPOP {a} {b} 0", "BRPOP {b} {a} 60", "BLMPOP 0 2 {a} {b} LEFT COUNT 2", "LMPOP 2 {a} {b} RIGHT"]),
@@ -24,32 +22,6 @@ KINDS = {
     "group": (GROUPS, "XADD {b} * f job", ["XREADGROUP GROUP g c COUNT 1 BLOCK 0 STREAMS {a} {b} > >",
                                            "XREADGROUP GROUP g c NOACK STREAMS {b} {a} > >"]),
 }
-
-
-class Scene:
-    """Connections to two proxies. The key a is on shard 0, and b on shard 1."""
-
-    def __init__(self, make_cluster):
-        self.cluster = make_cluster(shards=2, proxies=2, worker_stall_ms=600_000)
-        self.near, self.far = connect(self.cluster, 4)
-        self.keys = {"a": self.cluster.keys_on(0, 1)[0], "b": self.cluster.keys_on(1, 1)[0]}
-        self.admin = self.far.pop()
-
-    def words(self, *lines):
-        return [line.format(**self.keys).split() for line in lines]
-
-    def do(self, *lines):
-        return [call(self.admin, *words) for words in self.words(*lines)]
-
-    def send(self, wire, *lines):
-        """Returns when the proxy has dispatched the commands."""
-        wire_id = str(call(wire, "CLIENT", "ID"))
-        pipeline(wire, *self.words(*lines))
-        last = f"cmd={lines[-1].split()[0].lower()} ".encode()
-        await_event("they are sent", lambda: last in call(self.admin, "CLIENT", "LIST", "ID", wire_id))
-
-    def await_waiters(self, count):
-        await_event("they wait", lambda: f"total_waiters:{count}\r\n".encode() in call(self.admin, "INFO", "clients"))
 
 
 @pytest.fixture

@@ -4,7 +4,7 @@ import json
 import pytest
 
 from harness import await_event
-from test_types import SAMPLES, TYPES, add, holds
+from support.type_samples import SAMPLES, TYPES, add, holds
 
 RUN_ALL = "for _, words in ipairs(cjson.decode(ARGV[1])) do redis.call(unpack(words)) end"
 ELEMENTS = set(range(100))

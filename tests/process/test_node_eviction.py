@@ -3,8 +3,8 @@ import pytest
 import redis
 
 from harness import await_event, long_or_short
-from test_node_memory import MIB, memory, set_node_memory
-from test_strong_replies import serving_primary
+from support.memory import MIB, memory, set_node_memory
+from support.strong import serving_primary
 
 PAGES, JOBS, BATCH = 12000, 8000, 50
 VALUE = "v" * 3900

@@ -9,45 +9,16 @@ import harness
 import pytest
 import redis
 from harness import await_event, long_or_short, resp
+from support.memory import MIB, OOM_NODE, fill, memory, set_node_memory
+from support.replies import answer_of
 
-MIB = 1 << 20
 BLOCK = 512  # of st_blocks
 OOM = "OOM command not allowed when used memory > 'maxmemory'."
-OOM_NODE = "OOM command not allowed when used memory > 'node-memory'."
-
-
-def memory(cluster):
-    return cluster.status()["memory"]
 
 
 def await_state(cluster, state):
     await_event(f"memory is {state}", lambda: memory(cluster)["state"] == state)
     return memory(cluster)
-
-
-def set_node_memory(cluster, client, limit):
-    """Workers and proxies learn of the limit with the supervisor's next measurement."""
-    assert client.config_set("node-memory", str(limit))
-    await_event("the limit is published", lambda: memory(cluster)["limit"] == limit, every=0.02)
-
-
-def fill(client, prefix, count, size=16000):
-    """Keys until one is refused; how many were stored, and the error."""
-    value = b"v" * size
-    for i in range(count):
-        try:
-            client.set(f"{prefix}:{i}", value)
-        except redis.ResponseError as error:
-            return i, str(error)
-    return count, ""
-
-
-def answer_of(client, *words):
-    """The reply, or the text of the error."""
-    try:
-        return client.execute_command(*words)
-    except redis.ResponseError as error:
-        return str(error)
 
 
 # ---- the books ------------------------------------------------------------------------------------

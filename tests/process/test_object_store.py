@@ -12,32 +12,12 @@ from pathlib import Path
 import pytest
 from harness import BIN, await_event, free_port, long_or_short
 from prerequisites import conda_install
-from s3_store import KEY, SECRET, Store
-from test_archive import STRICT_KEYS, archive, archived, await_archived, restore, state
-from test_log import digest, fill
+from s3_store import KEY, SECRET
+from support.archives import STRICT_KEYS, archived, await_archived, restore, state
+from support.object_stores import BAD, BUCKET, GOOD, archiving, manifest
+from support.wal import digest, fill
 
-# pylint: disable=redefined-outer-name
-__all__ = ["archive"]  # a fixture
-BUCKET = "s3://b/p"
-GOOD = f"aws_access_key_id = {KEY}\naws_secret_access_key = {SECRET}\n"
-BAD = "aws_access_key_id = other\naws_secret_access_key = hunter2\n"
 NO_KEYS = {"AWS_ACCESS_KEY_ID": "", "AWS_SECRET_ACCESS_KEY": "", "AWS_SESSION_TOKEN": "", "AWS_PROFILE": "", "HOME": ""}
-
-
-@pytest.fixture
-def store():
-    with contextlib.closing(Store()) as opened:
-        yield opened
-
-
-def archiving(make_cluster, store, shards=1, **settings):
-    settings = {"environment": STRICT_KEYS, "archive_endpoint": store.url, **settings}
-    return make_cluster(shards=shards, enable_debug_command="yes", **archived(BUCKET, **settings))
-
-
-def manifest(store):
-    return store.objects.get("/b/p/manifest", ("", b""))[1].decode()
-
 
 # ---- restore ----
 

@@ -5,10 +5,11 @@ import signal
 import time
 
 from harness import await_event, process_state, step_kill_in_background
-from test_clock_steps import HOUR, Clock
-from test_failover import call as call_node, primary_of
-from test_groups import run
-from test_pipeline_order import call, connect, pipeline, stopped
+from support.cross_shard import start_two_shards
+from support.failover import call as call_node, primary_of
+from support.processes import stopped
+from support.wall_clock import HOUR, Clock
+from support.wires import call, connect, pipeline, run
 
 RENEW = "return {redis.call('EXPIRE', KEYS[1], 600), redis.call('EXPIRE', KEYS[2], 600)}"
 
@@ -25,15 +26,9 @@ def requests_on(a, b):
     yield [("MSETNX", a, "1", b, "1")], 1
 
 
-def start(make_cluster):
-    cluster = make_cluster(shards=2, proxies=2, enable_debug_command="yes")
-    (wire,), (other,) = connect(cluster, 1)
-    return cluster, [cluster.keys_on(shard, 1)[0] for shard in range(2)], wire, other
-
-
 def test_a_deadline_passes_while_one_shard_is_late(make_cluster):
     """The delay is too short for a retry, which would read the clock again."""
-    cluster, keys, wire, _ = start(make_cluster)
+    cluster, keys, wire, _ = start_two_shards(make_cluster)
     for commands, expected in requests_on(*keys):
         deadline_ms = int(time.time() * 1000) + 70
         run(wire, *[("SET", key, "1", "PXAT", str(deadline_ms)) for key in keys])
@@ -89,7 +84,7 @@ def test_a_script_hides_only_the_partitions_that_it_has_written(make_cluster):
 
 
 def test_equal_ttls_of_one_exec_end_together(make_cluster):
-    cluster, keys, wire, _ = start(make_cluster)
+    cluster, keys, wire, _ = start_two_shards(make_cluster)
     with stopped(cluster, "worker", 1):
         pipeline(wire, ("MULTI",), *[("SET", key, "1", "EX", "600") for key in keys], ("EXEC",))
         time.sleep(0.05)  # between the shards' clocks
@@ -98,7 +93,7 @@ def test_equal_ttls_of_one_exec_end_together(make_cluster):
 
 
 def test_a_limit_on_either_shard_fails_the_whole(make_cluster):
-    _, keys, wire, _ = start(make_cluster)
+    _, keys, wire, _ = start_two_shards(make_cluster)
     script = "redis.call('INCR', KEYS[1]) return {redis.pcall('SPOP', KEYS[2], 1000)}"
     for counter, long in keys, keys[::-1]:
         run(wire, ("FLUSHALL",), ("SADD", long, *map(str, range(10000))), ("DEBUG", "UNDO-BYTES", "4000"))

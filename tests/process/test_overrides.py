@@ -3,26 +3,12 @@ import signal
 
 import pytest
 import redis
-from harness import await_event, is_alive, receive_line, resp
-from test_fdstore import service
-
-__all__ = ["service"]  # a fixture
+from harness import await_event
+from support.processes import crash, crash_and_start
+from support.wires import reply
 
 OPEN_DEFAULT = "user = default on nopass ~* &* +@all\n"
 AUTH_OFF = "authentication is now disabled"
-
-
-def crash(node):
-    node.remember_pids()
-    node.process.send_signal(signal.SIGKILL)
-    node.process.wait()
-    await_event("the children have exited", lambda: not any(map(is_alive, node.known_pids)))
-
-
-def crash_and_start(node):
-    crash(node)
-    node.start_again()
-    return node.log()
 
 
 def reload(node):
@@ -30,12 +16,6 @@ def reload(node):
     done = node.ctl("reload", check=False)
     assert done.returncode == 0, done.stderr
     return done.stderr
-
-
-def reply(node, *command):
-    with node.connect() as connection:
-        connection.sendall(resp(*command))
-        return receive_line(connection).split()[0].decode()
 
 
 def assert_password(node, password):

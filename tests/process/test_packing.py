@@ -4,7 +4,6 @@ import os
 import resource
 import signal
 import socket
-import sys
 from pathlib import Path
 
 import pytest
@@ -12,9 +11,7 @@ import pytest
 import harness
 from certificates import Authority
 from harness import await_event, environment_seed, long_or_short
-
-sys.path.append(str(harness.TOP / "tests/integration"))
-from wire import Connection  # pylint: disable=wrong-import-position
+from wire import Connection
 
 DEFAULT = {"proxy_balance": None, "worker_stall_ms": 600000}
 MOVING = {**DEFAULT, "proxy_balance": "rotate"}

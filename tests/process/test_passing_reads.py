@@ -4,7 +4,9 @@ import select
 import pytest
 
 from harness import await_event
-from test_pipeline_order import Connection, allow_early_reply, call, connect, pipeline, stopped
+from support.processes import stopped
+from support.wires import allow_early_reply, call, connect, pipeline
+from wire import Connection
 
 KEY, OTHER, FLAG = "b", "f", "a"  # in two partitions of shard 0; on shard 1
 

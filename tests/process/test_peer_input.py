@@ -10,6 +10,7 @@ import pytest
 import harness
 from certificates import Authority
 from harness import await_event
+from support.health import await_cause
 
 HELLO, BYE, WELCOME, REPORT, BATCH = 1, 2, 3, 5, 6  # mesh/protocol.h
 CUT, CUT_ASK, HELLO_CAUSAL = 14, 15, 128
@@ -33,11 +34,6 @@ def join(node_id=9):
 
 def connect(node):
     return socket.create_connection(("127.0.0.1", node.peer_port), timeout=60)
-
-
-def await_cause(node, cause):
-    await_event(f"node {node.node_id} reports {cause!r}", lambda: cause in node.ctl("cluster", "status"), every=0.03)
-    assert cause in node.log()
 
 
 def assert_unharmed(mesh):

@@ -1,54 +1,13 @@
 """A client that observes a connection's command observes its earlier ones (PROTOCOLS 3, "Pipelines")."""
-import contextlib
 import os
-import select
 import signal
-import sys
-from pathlib import Path
 
 import pytest
 
 from harness import await_event, process_state, receive, resp
-
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "integration"))
-
-from wire import Connection  # pylint: disable=wrong-import-position
-
-SHARDS = 4
-
-
-def connect(cluster, per_proxy):
-    """Returns a list of connections for each proxy."""
-    sockets = cluster.connect_to_proxies(per_proxy)
-    wires = [[Connection(0, timeout=60, sock=s) for s in sockets[slot]] for slot in range(2)]
-    for wire in wires[0] + wires[1]:
-        call(wire, "KEYS", "")  # every shard has attached the proxy
-    return wires
-
-
-def call(wire, *words):
-    wire.send(*words)
-    return wire.read()
-
-
-def pipeline(wire, *commands):
-    wire.sock.sendall(b"".join(resp(*command) for command in commands))
-
-
-@contextlib.contextmanager
-def stopped(cluster, role, index):
-    pid = cluster.pid(role, index)
-    os.kill(pid, signal.SIGSTOP)
-    try:
-        await_event("the process has stopped", lambda: process_state(pid) == "T")
-        yield
-    finally:
-        os.kill(pid, signal.SIGCONT)
-
-
-def allow_early_reply(wire):
-    """A correct server stays silent; an incorrect one gets time to reply."""
-    select.select([wire.sock], [], [], 0.1)
+from support.cross_shard import SHARDS
+from support.processes import stopped
+from support.wires import allow_early_reply, call, connect, pipeline
 
 
 @pytest.fixture

@@ -5,12 +5,12 @@ import signal
 
 import pytest
 
-import test_strong_replies as strong
 from harness import await_event, long_or_short, process_state, resp, seeded
-from test_groups import cost_of, run, start
-from test_isolation import Outage
-from test_log import logged
-from test_pipeline_order import call, connect, pipeline, stopped
+from support import strong
+from support.cross_shard import cost_of, start
+from support.processes import Outage, stopped
+from support.wal import logged
+from support.wires import call, connect, pipeline, run
 from wire import Connection, Push  # pylint: disable=wrong-import-order
 
 

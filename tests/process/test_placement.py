@@ -2,29 +2,13 @@
 import contextlib
 import socket
 
-import redis
-import redis.cluster
 from redis.crc import key_slot
 
 import slots
 from harness import await_event
+from support.placement import await_at_rest, connect, stored_keys
 
 KEYS = {b"key:%d" % i: b"%d" % i for i in range(2000)}
-
-
-def await_at_rest(nodes):
-    def is_at_rest(status):
-        return status["members"] == len(nodes) and not any(
-            status[f"{kind}_partitions"] for kind in ("incoming", "outgoing", "under_replicated"))
-    await_event("no partition moves", lambda: all(is_at_rest(node.cluster_status()) for node in nodes), every=0.05)
-
-
-def connect(node):
-    return contextlib.closing(redis.cluster.RedisCluster("127.0.0.1", node.port, socket_timeout=60))
-
-
-def stored_keys(node):
-    return sum(node.slot("worker", shard)["keys"] for shard in range(node.shards))
 
 
 def servers_of(node, keys, source="127.0.0.1"):

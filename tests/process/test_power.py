@@ -6,7 +6,8 @@ import pytest
 import redis
 from harness import await_event, long_or_short, seeded
 from power import MARK, Disk
-from test_log import MODES, Counter, kill_everything, logged
+from support.processes import kill_everything
+from support.wal import MODES, Counter, logged
 
 
 def count_until_power_fails(cluster, disk, mode, rng):

@@ -10,11 +10,8 @@ from pathlib import Path
 import pytest
 from harness import BIN, TOP, await_event, children_of, free_port
 from installation import install, replace, restore
-from test_archive import archived, await_archived, place
-from test_fdstore import service
-from test_upgrade import NEXT_ABI, programs_dir, refusal
-
-__all__ = ["place", "programs_dir", "service"]  # fixtures
+from support.archives import archived, await_archived
+from support.programs import NEXT_ABI, refusal
 
 KEYS = {f"k{i}": str(i) for i in range(100)}
 

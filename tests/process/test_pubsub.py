@@ -7,18 +7,13 @@ that changes.
 import os
 import random
 import signal
-import sys
 import threading
 import time
-from pathlib import Path
 
 import pytest
 
 from harness import await_event, environment_seed, long_or_short
-
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "integration"))
-
-from wire import Closed, Connection, ReplyError  # pylint: disable=wrong-import-position
+from wire import Closed, Connection, ReplyError
 
 SHARDS = 4
 NO_LIMIT = "normal 0 0 0 replica 0 0 0 pubsub 0 0 0"

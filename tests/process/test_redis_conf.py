@@ -6,13 +6,9 @@ import pytest
 import redis
 from harness import BIN, await_event, resp
 from prerequisites import UNPACKED, unavailable
+from support.programs import check_options
 
 STOCK = UNPACKED / "redis.conf"
-
-
-def check(*words):
-    done = subprocess.run([BIN / "bulkheadd", "--check", *words], capture_output=True, text=True, timeout=60, check=False)
-    return done.returncode, done.stderr
 
 
 def restart_from_rewritten_file(node, **login):
@@ -101,12 +97,12 @@ def test_modules_that_are_built_in(make_cluster):
         assert warning in node.log()
     node.client().config_set("search-default-dialect", 1)
     assert restart_from_rewritten_file(node).count("loadmodule") == 3
-    assert check("--loadmodule", "/lib/librejson.so", "--loadmodule", "redisearch.so", "MINPREFIX", "1")[0] == 0
+    assert check_options("--loadmodule", "/lib/librejson.so", "--loadmodule", "redisearch.so", "MINPREFIX", "1")[0] == 0
 
 
 def test_settings_that_config_get_hides(tmp_path):
     (tmp_path / "c").write_text("repl-rdb-channel no\nlazyexpire-nested-arbitrary-keys no\nlua-enable-insecure-api no\n")
-    code, output = check(tmp_path / "c")
+    code, output = check_options(tmp_path / "c")
     assert code == 0 and "no effect in Bulkhead: repl-rdb-channel, lazyexpire" in output
 
 
@@ -132,7 +128,7 @@ def test_refused(tmp_path, text, message):
     (tmp_path / "other").write_text("\nuser bob +nosuch\n")
     (tmp_path / "loop").symlink_to("loop")
     (tmp_path / "c").write_text(text)
-    code, output = check(tmp_path / "c")
+    code, output = check_options(tmp_path / "c")
     assert code == 78 and message in output.replace(str(tmp_path), "")
 
 
@@ -169,7 +165,7 @@ def test_options_of_container_manifests(make_cluster, tmp_path, monkeypatch):
     node.ctl("reload")
     assert client.config_get("hz") == {"hz": "13"}
     client.config_rewrite()
-    assert check(*command[1:])[0] == 0
+    assert check_options(*command[1:])[0] == 0
     client.execute_command("ACL SETUSER", "dan")
     with pytest.raises(redis.ResponseError, match="defined by --user"):
         client.config_rewrite()
@@ -183,7 +179,7 @@ def test_short_options(short, long):
 @pytest.mark.parametrize("text, has_notice", [("hz 9", True), ("bind localhost", False), ("hz = 9", False)])
 def test_notice_about_the_default_address(tmp_path, text, has_notice):
     (tmp_path / "c").write_text(text)
-    code, output = check(tmp_path / "c")
+    code, output = check_options(tmp_path / "c")
     assert code == 0 and ("listening on 127.0.0.1 only" in output) == has_notice
 
 
@@ -273,5 +269,5 @@ def test_an_aof_with_other_names_is_loaded(make_cluster):
     (["missing.conf"], 66, "missing.conf"),
 ])
 def test_bad_options(words, status, message):
-    code, output = check(*words)
+    code, output = check_options(*words)
     assert code == status and message in output and "hunter" not in output

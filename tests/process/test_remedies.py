@@ -14,26 +14,17 @@ import harness
 from harness import await_event
 from installation import install_with_failing_worker
 from resharding import note_count
-from test_archive import archived, await_archived, now_ms, restart_with, restore, state
-from test_clock_steps import HOUR, Clock
-from test_failover import try_call
-from test_health import await_conditions, file_size_limit
-
-KEYS = {f"k{i}": "v" * 100 for i in range(100)}
-
-
-def advised(text, verb, **placeholders):
-    """Returns the words of the last bulkheadctl command in the text that begins with that verb."""
-    words = re.findall(rf"bulkheadctl ({verb}(?: (?:--[a-z-]+|\d+|[A-Z]+)\b)*)", text)[-1].split()
-    return [str(placeholders.get(word, word)) for word in words]
+from support.archives import archived, await_archived, now_ms, restore, state
+from support.disks import file_size_limit
+from support.failover import try_call
+from support.health import await_conditions
+from support.processes import restart_with
+from support.remedies import KEYS, advised, await_logged, export_of, refused_start
+from support.wall_clock import HOUR, Clock
 
 
 def runbook(alert):
     return re.search(rf"^### {alert}\n(.*?)(^#|\Z)", (harness.TOP / "docs/operate/RUNBOOK.md").read_text(), re.S | re.M)[1]
-
-
-def await_logged(node, text):
-    return await_event(f"the log says {text}", lambda: next((line for line in node.log().splitlines() if text in line), None))
 
 
 def test_a_held_worker(make_cluster, tmp_path):
@@ -131,13 +122,6 @@ def test_a_configuration_from_before_a_reshard(make_cluster, remedy):
     assert note_count(node) == 1 and node.client().dbsize() == len(KEYS) and node.stop() == 0
 
 
-def export_of(make_cluster, path):
-    source = make_cluster(shards=1)
-    source.client().mset(KEYS)
-    source.ctl("export", path)
-    return path
-
-
 def test_an_rdb_file_beside_a_wal(make_cluster):
     node = make_cluster(shards=1, appendonly="yes")
     node.client().set("own", 1)
@@ -211,14 +195,6 @@ def test_promoting_a_member(make_mesh):
     words = advised(str(refusal.value), "cluster failover", ID=replica.node_id)
     await_event("it is ready to take over", lambda: replica.ctl(*words, check=False).returncode == 0, every=0.1)
     await_event("it is the primary", lambda: replica.status()["node_role"] == "primary", every=0.05)
-
-
-def refused_start(node, text):
-    """Returns the line that says why."""
-    node.expect_errors(text)
-    node.launch()
-    assert node.process.wait(60) == 78
-    return await_logged(node, text)
 
 
 @pytest.mark.parametrize("name, advice", [

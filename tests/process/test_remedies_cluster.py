@@ -13,21 +13,19 @@ from certificates import Authority
 from cluster import SECRET, Relay, await_equal
 from harness import await_event, free_port, receive_line
 from modes import await_settled, call, read, start_together, write
-from test_archive import restore
-from test_cluster_restore import DATA, await_archives, follow_manual, make_archived, make_mistake, take_time
-from test_colocate import restart, rule_of
-from test_colocate_cluster import await_no_rollback
-from test_discovery import ask, await_primary, connect, start
-from test_failover import primary_of, try_call
-from test_large_family import JOBS, QUEUE, TIGHT, NarrowRelay, fill, push_beyond_the_backlog, set_rate
-from test_min_replicas import conditions
-from test_peer_input import await_cause
-from test_remedies import KEYS, advised, await_logged, refused_start
-from test_replicated_users import acl, await_login
-from test_search_process import COUNT, indexed
-from test_shard_repair import ON_SHARD, corrupt, hold, make_filled, mark_lost
-from test_strong_replies import await_stale
-from test_strong_voters import await_status
+from support.archives import restore
+from support.cluster_archives import DATA, await_archives, follow_manual, make_archived, make_mistake, take_time
+from support.colocation import await_no_rollback, rule_of
+from support.discovery import ask, await_primary, connect, start
+from support.failover import primary_of, try_call
+from support.health import await_cause, condition_names
+from support.processes import restart
+from support.remedies import KEYS, advised, await_logged, refused_start
+from support.search_process import COUNT, indexed
+from support.shard_damage import ON_SHARD, corrupt, hold, make_filled, mark_lost
+from support.state_sync import JOBS, QUEUE, TIGHT, NarrowRelay, fill, push_beyond_the_backlog, set_rate
+from support.strong import await_stale, await_status
+from support.users import acl, await_login
 
 MIB = 1 << 20
 
@@ -241,7 +239,7 @@ def test_an_index_under_a_replication_factor(make_mesh, remedy):
         restart_all(mesh, replication_factor=0)
         assert call([node], *COUNT) == [3]
     for member in mesh:
-        await_event("health is content", lambda: "index_failed" not in conditions(member), every=0.1)
+        await_event("health is content", lambda: "index_failed" not in condition_names(member), every=0.1)
     assert [member.shard_info(0)["keys"] for member in mesh] == [3, 3]
 
 
@@ -339,10 +337,10 @@ def test_a_key_that_differs_on_all_members(make_mesh, remedy):
         node.redis.execute_command("DEBUG", "DIVERGE", "key", node.node_id)
     mesh[0].redis.config_set("cluster-audit-interval", 1)
     await_logged(mesh[0], "write or delete the key again")
-    await_event("health warns", lambda: "data_diverged" in conditions(mesh[0]), every=0.05)
+    await_event("health warns", lambda: "data_diverged" in condition_names(mesh[0]), every=0.05)
     mesh[1].redis.execute_command(*remedy)
     assert [item.value for item in mesh.await_converged().values()] == [b"right"] * (remedy[0] == "SET")
-    await_event("the warning ends", lambda: not any("data_diverged" in conditions(node) for node in mesh), every=0.1)
+    await_event("the warning ends", lambda: not any("data_diverged" in condition_names(node) for node in mesh), every=0.1)
 
 
 # ---- state syncs ----
@@ -553,7 +551,7 @@ def test_a_forgotten_voter(make_mesh):
     await_event("health advises", lambda: "still counts as a voter; add a node" in staying[0].ctl("health", check=False).stdout, every=0.1)
     (new,) = make_mesh([1], start=False, node_id=4, consistency="strong", peers=staying[0].peer_address)
     await_status([*staying, new.start()], "voters", "1,2,4")
-    await_event("the warning ends", lambda: "voter_missing" not in conditions(staying[0]), every=0.05)
+    await_event("the warning ends", lambda: "voter_missing" not in condition_names(staying[0]), every=0.05)
 
 
 def test_founders_that_each_lack_a_write(make_mesh):

@@ -8,9 +8,9 @@ import redis
 from certificates import Authority
 from cluster import SECRET
 from harness import BIN
-from test_archive import restart_with
-from test_redis_conf import check
-from test_remedies import KEYS, await_logged, export_of
+from support.processes import restart_with
+from support.programs import check_options
+from support.remedies import KEYS, await_logged, export_of
 
 MEMBER = f"node-id 1\ncluster-secret {SECRET}\n"
 CLUSTER = MEMBER + "cluster-enabled yes\n"
@@ -58,22 +58,22 @@ def test_a_line_that_is_refused_or_ignored(tmp_path, kept, mistake, advice, reme
         (tmp_path / name).write_text(text)
     for lines in mistake, remedy:
         (tmp_path / "c").write_text(f"{kept}{lines}\n", "utf-8")
-        code, output = check(tmp_path / "c", "--dir", tmp_path)
+        code, output = check_options(tmp_path / "c", "--dir", tmp_path)
         assert (advice in output) == (lines is mistake), output
     assert code == 0 and "is ignored" not in output, output
 
 
 def test_a_configuration_that_cannot_be_read(tmp_path):
     (tmp_path / "c").write_text("hz 9\n", "utf-16")
-    assert "save it as UTF-8" in check(tmp_path / "c")[1] and "use a file" in check("-")[1]
+    assert "save it as UTF-8" in check_options(tmp_path / "c")[1] and "use a file" in check_options("-")[1]
     (tmp_path / "c").write_text("hz 9\n", "utf-8")
-    assert check(tmp_path / "c")[0] == 0
+    assert check_options(tmp_path / "c")[0] == 0
 
 
 def test_one_port_for_tls_and_plaintext(tmp_path):
     options = [f"--{name.replace('_', '-')}={value}" for name, value in Authority(tmp_path).settings().items()]
-    assert "for TLS only, set port to 0" in check(*options, "--tls-port=6379")[1]
-    assert check(*options, "--tls-port=6379", "--port=0")[0] == 0
+    assert "for TLS only, set port to 0" in check_options(*options, "--tls-port=6379")[1]
+    assert check_options(*options, "--tls-port=6379", "--port=0")[0] == 0
 
 
 def test_ignored_defaults_of_modules(make_cluster):
@@ -89,7 +89,7 @@ def test_ignored_defaults_of_modules(make_cluster):
 def test_a_group_for_the_unix_socket(make_cluster, tmp_path):
     """Only root can give a directory to a group that it is not in."""
     (tmp_path / "c").write_text("unixsocketgroup users\n")
-    assert "in a set-group-ID directory of that group" in check(tmp_path / "c")[1]
+    assert "in a set-group-ID directory of that group" in check_options(tmp_path / "c")[1]
     group, shared = 65534 if os.geteuid() == 0 else max(os.getgroups(), default=os.getegid()), tmp_path / "s"
     shared.mkdir()
     os.chown(shared, -1, group)
@@ -149,6 +149,6 @@ def test_settings_that_config_rewrite_cannot_save(make_cluster):
     ("jobs:*", "as in cart:{*}:*, or name a tag, as in jobs:*=jobs", ["cart:{*}:*", "jobs:*=jobs"]),
     ("auto cart:{*}:*", "to add to the built-in patterns, write default", ["default cart:{*}:*"])])
 def test_a_refused_placement_rule(rule, advice, remedies):
-    code, output = check("--set", f"colocate={rule}")
+    code, output = check_options("--set", f"colocate={rule}")
     assert code == 78 and advice in output
-    assert [check("--set", f"colocate={remedy}")[0] for remedy in remedies] == [0] * len(remedies)
+    assert [check_options("--set", f"colocate={remedy}")[0] for remedy in remedies] == [0] * len(remedies)

@@ -17,27 +17,25 @@ import redis
 
 import harness
 import plain_client
-import test_archive
 from cluster import Relay
 from harness import BIN, NOT_ARCHIVED, await_event, free_port, socket_pairs
 from installation import replace, restore, set_constant
 from monitoring import monitor_pid, program
-from test_archive import archived, await_archived, place, restart_with
-from test_cgroup import Group
-from test_cluster_restore import take_time
-from test_ending import POPS, await_clients, connect_to_each, has_job, pipeline, stopped
-from test_fdstore import assert_held, service
-from test_health import await_conditions, conditions
-from test_hostile_proxy import TICKET, Page
-from test_node_memory import MIB, memory
-from test_otlp import collector, tracing
-from test_remedies import KEYS, advised, await_logged, refused_start
-from test_search_process import COUNT, fill, indexed, with_bug
-from test_settings_variables import check
-from test_upgrade import programs_dir
-
-# pylint: disable=redefined-outer-name
-__all__ = ["collector", "place", "programs_dir", "service"]  # fixtures
+from support import archives
+from support.archives import archived, await_archived
+from support.blocking import POPS, await_clients, has_job
+from support.cgroups import Group
+from support.cluster_archives import take_time
+from support.health import await_conditions, conditions
+from support.memory import MIB, memory
+from support.processes import restart_with, stopped
+from support.programs import check_variables
+from support.remedies import KEYS, advised, attempt, await_logged, refused_start
+from support.search_process import COUNT, fill, indexed, with_bug
+from support.service_manager import assert_held
+from support.shared_memory import TICKET, Page
+from support.tracing import tracing
+from support.wires import connect as connect_to_each, pipeline
 
 NOBODY = 65534
 WRITE = 1  # the system call on x86-64
@@ -45,13 +43,6 @@ WRITE = 1  # the system call on x86-64
 
 def has_keys(node):
     return node.client().mget(list(KEYS)) == list(KEYS.values())
-
-
-def attempt(call):
-    """Returns None if the command fails."""
-    with contextlib.suppress(redis.RedisError):
-        return call()
-    return None
 
 
 def await_condition(node, name, seconds=60.0, every=0.02):
@@ -145,7 +136,7 @@ def test_an_archive_of_a_newer_release(make_cluster, programs_dir, place, tmp_pa
     node.programs = BIN
     node.start_again()
     assert node.stop() == 0
-    test_archive.restore(place, tmp_path / "node1")
+    archives.restore(place, tmp_path / "node1")
     assert make_cluster(shards=1, appendonly="yes").client().dbsize() == len(KEYS) + 1
 
 
@@ -373,12 +364,12 @@ def test_a_corrupt_file_in_the_archive(make_cluster, place, tmp_path, compressio
     assert node.stop() == 0
     for path in set(place.rglob("*.log")) - intact:
         path.write_bytes(path.read_bytes()[:8].ljust(path.stat().st_size, b"x"))
-    advice = test_archive.restore(place, tmp_path / "node1", code=65)
+    advice = archives.restore(place, tmp_path / "node1", code=65)
     if compression == "no":
         time_ms = re.search(r"use --to-time (\d+)", advice)[1]
     else:
         assert "restore to an earlier time with --to-time" in advice
-    test_archive.restore(place, tmp_path / "node1", "--to-time", str(time_ms))
+    archives.restore(place, tmp_path / "node1", "--to-time", str(time_ms))
     assert has_keys(make_cluster(shards=1, appendonly="yes"))
 
 
@@ -398,10 +389,10 @@ def test_a_copy_of_a_filter_that_could_not_be_filled(make_cluster, limit):
 def test_two_variables_for_one_setting(tmp_path):
     (tmp_path / "port").write_text("7001\n")
     variables = {"BULKHEAD_PORT_FILE": "port", "BULKHEAD_PORT": "7002"}
-    code, output = check(tmp_path, variables)
+    code, output = check_variables(tmp_path, variables)
     assert code == 78 and "keep one of them" in output
     for (name, value), port in zip(variables.items(), (7001, 7002)):
-        code, output = check(tmp_path, {name: value})
+        code, output = check_variables(tmp_path, {name: value})
         assert code == 0 and f"port {port}" in output
 
 

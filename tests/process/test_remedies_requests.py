@@ -8,16 +8,13 @@ import redis
 
 from harness import BIN, await_event, receive_line, resp
 from installation import install, replace
-from test_operations import Request, enabling_the_wal, exporting, importing, make_node
-from test_remedies import KEYS
-from test_remedies_node import attempt
-from test_search_cursors import filled, rows
-from test_search_multi import SEARCH, prepared, transact
-from test_search_process import COUNT, CREATE, error_of, fill
-from test_signals import stopped
+from support.operations import Request, enabling_the_wal, exporting, importing
+from support.processes import stopped_pid
+from support.remedies import KEYS, attempt
+from support.replies import error_of
+from support.search import SEARCH, filled, prepared, rows, transact
+from support.search_process import COUNT, CREATE, fill
 
-# pylint: disable=redefined-outer-name
-__all__ = ["make_node"]  # a fixture
 
 # ---- searches ----
 
@@ -90,7 +87,7 @@ def test_parsetime_of_seconds(make_cluster):
 
 @pytest.mark.parametrize("hold, advice", [
     (enabling_the_wal, "requires a complete first checkpoint; try again later"),
-    (lambda node: stopped(node.pid("worker")), "the shards do not answer, or their WALs cannot be written: try again later"),
+    (lambda node: stopped_pid(node.pid("worker")), "the shards do not answer, or their WALs cannot be written: try again later"),
     (exporting, "another export is in progress, try again later")], ids=["wal", "worker", "export"])
 def test_a_refused_export(make_node, tmp_path, hold, advice):
     node = make_node(is_member=hold is not enabling_the_wal)
@@ -155,7 +152,7 @@ def test_too_many_changes_of_settings(make_cluster):
     node = make_cluster(shards=1, proxies=1)
     with contextlib.ExitStack() as stack:
         links = [stack.enter_context(node.connect()) for _ in range(260)]
-        with stopped(node.process.pid):
+        with stopped_pid(node.process.pid):
             for link in links:
                 link.sendall(resp("CONFIG", "SET", "hz", 11))
             assert b"too many configuration changes are in progress, try again" in receive_line(links[-1])

@@ -2,7 +2,8 @@
 import pytest
 
 from harness import await_event
-from test_log import digest, kill_everything, logged
+from support.processes import kill_everything
+from support.wal import digest, logged
 
 MEMBERS = 5000
 

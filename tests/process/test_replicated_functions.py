@@ -3,34 +3,8 @@ import pytest
 import redis
 
 from harness import await_event
-
-
-def library(name, result, padding=0):
-    return f"#!lua name={name}\nredis.register_function('{name}', function() return {result} end)\n--{'x' * padding}"
-
-
-def function(node, *words):
-    client = node.client(decode_responses=False)
-    client.response_callbacks.clear()
-    return client.execute_command("FUNCTION", *words)
-
-
-def results(node, name):
-    """What the function returns for keys of all shards; None where it is missing."""
-    pipe = node.redis.pipeline(transaction=False)
-    for key in range(24):
-        pipe.fcall(name, 1, key)
-    return {None if "Function not found" in str(reply) else reply for reply in pipe.execute(raise_on_error=False)}
-
-
-def await_result(nodes, name, result):
-    for node in nodes:
-        await_event(f"{name} gives {result} on node {node.node_id}", lambda: results(node, name) == {result}, every=0.02)
-
-
-def await_version_3(nodes):
-    for node in nodes:
-        await_event("the cluster uses version 3", lambda: node.cluster_status()["protocol"] >= 3, every=0.02)
+from support.functions import await_result, function, library
+from support.membership import await_version_3
 
 
 def test_every_change_reaches_every_shard(make_mesh):

@@ -2,16 +2,7 @@
 from concurrent.futures import ThreadPoolExecutor
 
 from harness import await_event
-
-
-def read_new(client, key, **options):
-    """Returns the milliseconds of the ids that the group delivers."""
-    reply = client.xreadgroup("g", "c", {key: ">"}, **options)
-    return [int(next(iter(fields.values()))) for _, entries in reply for _, fields in entries]
-
-
-def add(client, key, ms):
-    client.xadd(key, {"ms": ms}, id=ms)
+from support.streams import add, groups, read_new
 
 
 def test_late_entry_wakes_a_blocked_consumer(make_mesh):
@@ -30,13 +21,6 @@ def test_late_entry_wakes_a_blocked_consumer(make_mesh):
     assert a.redis.xack("s", "g", 1, 2) == 2
     mesh.await_converged()
     assert read_new(b.redis, "s") == []
-
-
-def groups(node, key):
-    """Everything about the groups, with the times of deliveries and of consumers."""
-    client = node.client()
-    client.response_callbacks.clear()
-    return client.execute_command("XINFO", "STREAM", key, "FULL", "COUNT", 0)[-1]
 
 
 def test_a_consumer_of_several_shards_is_woken_by_a_peer(make_mesh):

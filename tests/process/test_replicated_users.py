@@ -5,23 +5,10 @@ import hashlib
 import pytest
 
 from harness import await_event, long_or_short, receive_line, resp
-from test_archive import now_ms
-from test_clock_steps import HOUR, Clock
-from test_cluster_restore import await_archives, follow_manual, make_archived, take_time
-
-
-def accepts(node, user, password):
-    with node.connect() as s:
-        s.sendall(resp("AUTH", user, password))
-        return receive_line(s).startswith(b"+OK")
-
-
-def await_login(nodes, user, password, expected=True):
-    await_event(f"{user}:{password} is {expected}", lambda: all(accepts(n, user, password) == expected for n in nodes), every=0.02)
-
-
-def acl(node, words, password=None):
-    return node.client(password=password).execute_command("ACL", *words.split())
+from support.archives import now_ms
+from support.cluster_archives import await_archives, follow_manual, make_archived, take_time
+from support.users import accepts, acl, await_login
+from support.wall_clock import HOUR, Clock
 
 
 def await_details(node, **expected):

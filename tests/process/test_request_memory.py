@@ -6,28 +6,17 @@ import re
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 
 import harness
 import pytest
 import redis
 from harness import await_event, resp
+from support.memory import KIB_TEXT, LIMIT, MIB, OOM_NODE, Node, staying_below
+from support.replies import answer_of
 
-IS_SANITIZED = "asan" in str(harness.BIN)
-MIB = 1 << 20
-LIMIT = 96 * MIB
-OOM_NODE = "OOM command not allowed when used memory > 'node-memory'."
 ABORTED = "Transaction discarded because of: " + OOM_NODE
-KIB_TEXT = "x" * 1000
 HEAP = "local t = {} for i = 1, 300000 do t[i] = string.rep('x', 1000) .. i end"
 WRITES = "redis.call('INCR', '{a}n') redis.call('INCR', '{b}n') "  # {a} and {b} are on different shards
-
-
-def answer_of(client, *words):
-    try:
-        return client.execute_command(*words)
-    except redis.ResponseError as error:
-        return str(error)
 
 
 def exec_of(client, commands):
@@ -46,59 +35,6 @@ def first_error(client, requests):
 
 def names(batch, count=500):
     return [f"{batch}-{i}-{KIB_TEXT}" for i in range(count)]
-
-
-def resident(pids):
-    """A sanitizer multiplies private memory, so then it is left out."""
-    field = re.compile(r"^Pss_Shmem: +(\d+)" if IS_SANITIZED else r"^Pss_(?:Anon|Shmem): +(\d+)", re.M)
-    return sum(int(kib) << 10 for pid in pids for kib in field.findall(Path(f"/proc/{pid}/smaps_rollup").read_text()))
-
-
-@contextlib.contextmanager
-def staying_below(cluster, limit):
-    """Samples the resident memory of all processes."""
-    pids, peaks, ended = list(cluster.pids().values()), [], threading.Event()
-
-    def sample():
-        while not peaks or not ended.wait(0.02):
-            # The processes are read one by one, so memory that passes from one to another would count twice.
-            first, second = ([resident([pid]) for pid in pids] for _ in range(2))
-            peaks.append(sum(map(min, first, second)))
-    thread = threading.Thread(target=sample)
-    thread.start()
-    try:
-        yield
-    finally:
-        ended.set()
-        thread.join()
-    assert max(peaks) <= limit
-
-
-class Node:
-    """A server with 20 MB of keys, and a value of 1 MB under {a}big."""
-
-    def __init__(self, make_cluster, policy="allkeys-lru", shards=2, **settings):
-        self.cluster = make_cluster(shards=shards, proxies=1, node_memory=str(LIMIT), maxmemory="0",
-                                    maxmemory_policy=policy, **settings)
-        self.client = self.cluster.client()
-        for batch in range(4):
-            self.client.mset({f"k{batch}-{i}": KIB_TEXT * 10 for i in range(500)})
-        self.client.set("{a}big", KIB_TEXT * 1000)
-        # The buffers that these writes have touched count from the next measurement on, and exceed 3 % of so small a limit.
-        await_event("they are measured", lambda: self.used() >= resident(self.cluster.pids().values()))
-
-    def used(self):
-        return self.cluster.status()["memory"]["used"]
-
-    def check(self):
-        """No process has exceeded the limit by itself, the memory is back, and nothing else has suffered."""
-        for role, pid in self.cluster.pids().items():
-            peak_kib = harness.status_kib(pid, "VmHWM") - harness.status_kib(pid, "RssFile")  # without its code
-            assert peak_kib * 1024 < LIMIT, role
-        await_event("the memory is returned", lambda: self.used() < 0.75 * LIMIT, every=0.05)
-        await_event("writes work", lambda: answer_of(self.client, "SET", "after", 1) is True)
-        assert self.client.info("stats")["evicted_keys"] == 0
-        assert all(role["deaths"] == 0 for role in self.cluster.status()["roles"])
 
 
 @pytest.fixture

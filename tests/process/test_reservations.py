@@ -1,5 +1,4 @@
 """Processes reserve node-memory from each other, and buffers take none from the data."""
-import contextlib
 import json
 import os
 import signal
@@ -8,27 +7,18 @@ import pytest
 
 import harness
 from harness import await_event, resp
-from test_export_memory import measure
-from test_node_memory import MIB, OOM_NODE, fill, memory
+from support.memory import MIB, OOM_NODE, fill, measure, memory
+from support.processes import stopped_pid
 
 VALUE = "v" * 100000
 ARENA_RESERVE = 4 * MIB  # beside 120 MiB of data
-
-
-@contextlib.contextmanager
-def stopped(pid):
-    os.kill(pid, signal.SIGSTOP)
-    try:
-        yield
-    finally:
-        os.kill(pid, signal.SIGCONT)
 
 
 def test_merges_on_all_shards_share_the_room_without_a_measurement(make_mesh):
     writer, small = make_mesh([1, 4], writers="any", maxmemory=0, peer_backlog_size="1mb")
     limit = measure(small, 500 * MIB) + 16 * MIB
     measure(small, limit)
-    with stopped(small.process.pid):
+    with stopped_pid(small.process.pid):
         for i in range(1500):
             writer.redis.set(f"k{i}", VALUE[:30000])
             if i % 10 == 9 and writer.redis.wait(1, 1000) == 0:
@@ -91,7 +81,7 @@ def test_other_shards_leave_the_memory_of_one_that_recovers(make_cluster, tmp_pa
     slow.write_text("yes")
     node.kill("worker", shard, signal.SIGSEGV)
     await_event("its arena is nearly empty", lambda: memory(node)["arenas"] < 20 * MIB, every=0.02)
-    with stopped(node.pid("worker", shard)):
+    with stopped_pid(node.pid("worker", shard)):
         stored, error = fill(client, "{b}", 600, len(VALUE))
         slow.write_text("")
     node.await_all_up()

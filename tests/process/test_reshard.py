@@ -14,23 +14,14 @@ import mixed_data
 from certificates import Authority
 from harness import await_event, long_or_short, resp
 from resharding import begin_and_stop, held_before_switch, note_count, outcome, processes, reshard
-from test_archive import Archive, archived, await_archived, restore, state
-from test_checkpoint import LIBRARY
-from test_handover import await_blocked, await_read, wire
-from test_log import digest, kill_everything, logged
+from support.archives import Archive, archived, await_archived, restore, state
+from support.blocking import await_blocked
+from support.processes import kill_everything
+from support.reshard_steps import refusal
+from support.wal import LIBRARY, digest, logged
+from support.wires import await_read, wire, wires
 
 with_and_without_wal = pytest.mark.parametrize("wal", ["yes", "no"], ids=["wal", "cache"])
-
-
-def wires(cluster, per_proxy, protocol=2):
-    """A list of connections for each proxy."""
-    return [[wire(cluster, protocol, sock) for sock in socks] for socks in cluster.connect_to_proxies(per_proxy).values()]
-
-
-def refusal(cluster, *words):
-    done = cluster.ctl("reshard", *map(str, words), check=False)
-    assert done.returncode != 0 and not (cluster.directory / "wal.new").exists()
-    return done.stderr
 
 
 # ---- the data ----

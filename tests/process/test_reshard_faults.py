@@ -12,19 +12,12 @@ import manager
 from harness import await_event, long_or_short, seeded
 from power import EXCHANGE, SYNC_ENDS, Disk
 from resharding import STAGES, begin, begin_and_stop, note_count, outcome, processes, reshard
-from test_log import digest, kill_everything, logged
-from test_serializable import Workload
+from support.processes import kill_everything
+from support.reshard_steps import BUILDER_ENDS, FIRST_COMMITTED, STEPS, write
+from support.transactions import Workload
+from support.wal import digest, logged
 
-# Functions of the supervisor, in the order of their calls. The new count holds from on_exchanged on.
-STEPS = ["builder_start", *(f"begin_{stage}" for stage in STAGES), "switch_release"]
-FIRST_COMMITTED = STEPS.index("begin_attach")
 STEPS.insert(FIRST_COMMITTED, "on_exchanged")
-BUILDER_ENDS = r"has stopped copying"
-
-
-def write(cluster, tag):
-    cluster.client().mset({f"{tag}-{i}": i for i in range(40)})
-    return digest(cluster)
 
 
 def other_count(cluster):

@@ -13,7 +13,8 @@ from cluster import await_equal
 from harness import await_event
 from modes import await_settled
 from resharding import begin_and_stop, note_count, outcome, reshard
-from test_handover import await_blocked, wire
+from support.blocking import await_blocked
+from support.wires import wire
 
 MODES = {"eventual": {}, "causal": {"consistency": "causal"}, "primary": {"writers": "primary"}}
 KEYS = [f"n{i}" for i in range(8)]

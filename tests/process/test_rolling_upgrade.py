@@ -7,9 +7,10 @@ import pytest
 import harness
 from harness import await_event
 from prerequisites import build_release
-from test_convergence import Workload
-from test_replicated_functions import await_result, await_version_3, function, library
-from test_replicated_queues import add, groups, read_new
+from support.functions import await_result, function, library
+from support.membership import await_online, await_version_3
+from support.random_writes import Workload
+from support.streams import add, groups, read_new
 
 pytestmark = pytest.mark.skipif(not harness.IS_LONG, reason="builds a release before the last")
 
@@ -29,12 +30,6 @@ def restart(node, programs):
     assert node.stop() == 0
     node.programs = programs
     node.start()
-
-
-def await_online(nodes):
-    for node in nodes:
-        await_event(f"the peers of node {node.node_id} are online",
-                    lambda: sum(p["state"] == "online" for p in node.cluster_status()["peers"]) == len(nodes) - 1, every=0.02)
 
 
 @pytest.mark.parametrize("consistency", ["eventual", "causal"])

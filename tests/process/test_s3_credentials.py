@@ -11,11 +11,9 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 import pytest
 from harness import BIN, await_event
 from s3_store import KEY, SECRET
-from test_archive import STRICT_KEYS, await_archived, state
-from test_object_store import BAD, BUCKET, GOOD, archiving, store
+from support.archives import STRICT_KEYS, await_archived, state
+from support.object_stores import BAD, BUCKET, GOOD, archiving
 
-# pylint: disable=redefined-outer-name
-__all__ = ["store"]  # a fixture
 ROLE = "arn:aws:iam::123456789012:role/back+up"
 
 

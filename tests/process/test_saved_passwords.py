@@ -4,7 +4,8 @@ import os
 import random
 
 import pytest
-from test_overrides import crash, reply
+from support.processes import crash
+from support.wires import reply
 
 IGNORED = "requirepass has no effect"
 UNSAVED = "a restart discards them"

@@ -7,8 +7,8 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from harness import await_event
-from test_isolation import Outage
-from test_pipeline_order import allow_early_reply, call, connect, pipeline, stopped
+from support.processes import Outage, stopped
+from support.wires import allow_early_reply, call, connect, pipeline
 
 COUNT = "return redis.call('INCR', KEYS[1])"
 COUNT_SUFFIX = "return redis.call('INCR', KEYS[1] .. ARGV[1])"  # not provably on one shard

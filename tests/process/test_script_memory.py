@@ -1,7 +1,8 @@
 """Loaded scripts and function libraries count against node-memory, and return their memory when they are removed."""
 import pytest
 from harness import await_event
-from test_request_memory import KIB_TEXT, LIMIT, MIB, OOM_NODE, Node, answer_of, staying_below
+from support.memory import KIB_TEXT, LIMIT, MIB, OOM_NODE, Node, staying_below
+from support.replies import answer_of
 
 OVER_SHARE = ("OOM loaded scripts and functions would take more than an eighth of 'node-memory'. "
               "Use SCRIPT FLUSH or FUNCTION DELETE.")

@@ -6,7 +6,8 @@ import signal
 import pytest
 
 from harness import await_event, process_state
-from test_pipeline_order import allow_early_reply, call, connect, pipeline, stopped
+from support.processes import stopped
+from support.wires import allow_early_reply, call, connect, pipeline
 
 COUNT = "local n = redis.call('INCR', KEYS[1]) redis.call('EXPIRE', KEYS[1], 600) return n"
 COUNT_SUFFIX = "return redis.call('INCR', KEYS[1] .. ARGV[1])"

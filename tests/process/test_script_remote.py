@@ -7,7 +7,8 @@ import pytest
 import redis
 
 from harness import await_event, long_or_short, seeded
-from test_pipeline_order import call, connect, pipeline, stopped
+from support.processes import stopped
+from support.wires import call, connect, pipeline
 
 # Runs the commands in ARGV, each a JSON array. Its first word tells whether the reply is used and whether errors are raised.
 INTERPRETER = """

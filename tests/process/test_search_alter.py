@@ -1,6 +1,6 @@
 """While FT.ALTER indexes new fields, the old ones answer exactly and the new ones wait (ADR 201)."""
 from harness import await_event
-from test_search_changes import Client, repeating
+from support.search import Client, repeating
 
 NEW = "SCHEMA ADD u TEXT g TAG m NUMERIC v VECTOR FLAT 6 TYPE UINT8 DIM 2 DISTANCE_METRIC L2"
 

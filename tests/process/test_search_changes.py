@@ -1,65 +1,21 @@
 """A search sees every acknowledged write, no expired key and no part of a transaction (ADR 130)."""
-import contextlib
 import itertools
 import json
 import re
 import signal
-import threading
 from concurrent.futures import ThreadPoolExecutor
 
 import modes
 import pytest
-import redis
 from harness import await_event, long_or_short, seeded
 from resharding import reshard
-from test_archive import Archive, archived, await_archived
-from test_conversion import Pair
-from test_strong_replies import frozen, frozen_workers, key_count, send, serving_primary
-
-HASHES = "FT.CREATE h PREFIX 1 d: SCHEMA n NUMERIC t TAG"
-DOCUMENTS = "FT.CREATE j ON JSON PREFIX 2 d: d:1 SCHEMA $.n AS n NUMERIC"
-
-
-class Client:
-    """Commands as one line, with further arguments after it."""
-
-    def __init__(self, node, **options):
-        self.redis = node.client(**options)
-        self.redis.response_callbacks.clear()
-
-    def __call__(self, line, *more):
-        return self.redis.execute_command(*line.split(), *more)
-
-    def many(self, lines, transaction=False):
-        pipe = self.redis.pipeline(transaction=transaction)
-        for line in lines:
-            pipe.execute_command(*line.split())
-        return pipe.execute(raise_on_error=False)
-
-    def refuses(self, line, text):
-        with pytest.raises(redis.ResponseError, match=text):
-            self(line)
-
-    def search(self, index, query, options=""):
-        return self("FT.SEARCH", index, query, "TIMEOUT", 50000, *options.split())
-
-    def count(self, index="h", query="*"):
-        return self.search(index, query, "LIMIT 0 0")[0]
-
-    def find(self, index="h", query="*", options="LIMIT 0 1000"):
-        reply = self.search(index, query, options)
-        return dict(zip(reply[1::2], map(pairs, reply[2::2])))
-
-    def fill(self, count, prefix="d:"):
-        for first in range(0, count, 5000):
-            self("EVAL", "for i = ARGV[2], ARGV[3] do redis.call('HSET', ARGV[1] .. i, 'n', i) end", 0, prefix, first, min(count, first + 5000) - 1)
-
-    def rescans(self):
-        return int(self("INFO everything").split("search_rescans:")[1].split()[0])
-
-
-def pairs(flat):
-    return dict(zip(flat[::2], flat[1::2]))
+from support.archives import Archive, archived, await_archived
+from support.membership import Pair
+from support.processes import frozen, frozen_workers
+from support.replies import pairs
+from support.search import DOCUMENTS, HASHES, Client, await_index, repeating, three_primaries
+from support.strong import key_count, serving_primary
+from support.wires import send
 
 
 @pytest.fixture(name="start")
@@ -68,29 +24,6 @@ def fixture_start(make_cluster):
         node = make_cluster(shards, **options)
         return node, Client(node)
     return start
-
-
-@contextlib.contextmanager
-def repeating(node, action, threads=1):
-    """Calls action(client, number) in the background until the body ends."""
-    stop, begun = threading.Event(), threading.Event()
-
-    def run():
-        client, number = Client(node), 0
-        while not stop.is_set():
-            begun.set()
-            action(client, number)
-            number += 1
-
-    with ThreadPoolExecutor(threads) as pool:
-        runs = [pool.submit(run) for _ in range(threads)]
-        try:
-            begun.wait()
-            yield
-        finally:
-            stop.set()
-        for each in runs:
-            each.result()
 
 
 KEYS = [f"d:{i}" for i in range(8)] + ["d:{a}1", "d:{a}2", "other", "other{a}"]
@@ -402,18 +335,6 @@ def test_an_archive_restores_definitions(request, start, make_cluster, tmp_path)
     assert Client(restored).find("a") == {"d:1": {"n": "1"}} and Client(restored)("FT._LIST") == ["h"]
 
 
-def await_index(node, name, exists=True):
-    call = Client(node, single_connection_client=True)
-    if node.settings.get("consistency") == "strong":
-        call("READONLY")
-
-    def has_arrived():
-        with contextlib.suppress(redis.RedisError):
-            return (name in call("FT._LIST")) == exists
-    await_event(f"node {node.node_id} knows about index {name}", has_arrived, every=0.02)
-    return call
-
-
 @pytest.mark.parametrize("mode", ["any", "causal", "primary", "strong"])
 def test_search_survives_the_loss_of_its_node(make_mesh, mode):
     mesh = make_mesh([2, 1, 2], start=False, **modes.MODES[mode])
@@ -433,20 +354,6 @@ def test_search_survives_the_loss_of_its_node(make_mesh, mode):
     modes.await_copies(rest, 0)
     for node in rest:
         await_index(node, "h", exists=False)
-
-
-def three_primaries(make_mesh, **settings):
-    """Returns the nodes, which have the index and 30 keys."""
-    mesh = make_mesh([2, 1, 1], start=False, writers="primary", cluster_enabled="yes", **settings)
-    modes.start_together(mesh)
-    modes.call(mesh, *HASHES.split())
-    calls = [await_index(node, "h") for node in mesh]
-
-    def spread():
-        keys = [[f"d:{i}" for i in range(30) if call.many([f"HSET d:{i} n 0"])[0] in (0, 1)] for call in calls]
-        return all(keys) and sum(map(len, keys)) == 30
-    await_event("every node is a primary", spread, every=0.1)
-    return mesh
 
 
 @pytest.mark.parametrize("consistency", ["eventual", "causal"])

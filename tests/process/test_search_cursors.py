@@ -1,29 +1,8 @@
 """A large cursor makes each page when it is read (ADR 202)."""
 import pytest
 from harness import seeded
-from test_search_changes import Client, pairs
-from test_search_multi import transact
-
-FILL = "for i = 1, ARGV[1] do redis.call('HSET', 'd:' .. i, 'n', i, 't', 'word w' .. i % 3, 'pad', ARGV[2]) end"
-
-
-def filled(node, count, pad="old"):
-    call = Client(node)
-    call("FT.CREATE h PREFIX 1 d: SCHEMA n NUMERIC t TEXT")
-    call("EVAL", FILL, 0, count, pad)
-    return call
-
-
-def pages(call, reply):
-    while True:
-        yield [pairs(row) for row in reply[0][1:]]
-        if reply[1] == 0:
-            return
-        reply = call("FT.CURSOR READ h", reply[1])
-
-
-def rows(call, reply):
-    return [row for page in pages(call, reply) for row in page]
+from support.replies import pairs
+from support.search import filled, pages, rows, transact
 
 
 def test_pages_equal_the_whole_result(make_cluster):

@@ -7,8 +7,8 @@ import modes
 import pytest
 import redis
 from harness import await_event, receive_line, resp
-from test_failover import await_spread
-from test_search_changes import HASHES, Client, await_index, three_primaries
+from support.failover import await_spread
+from support.search import HASHES, Client, await_index, three_primaries
 
 DROP = "FT.DROPINDEX h DD"
 

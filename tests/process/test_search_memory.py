@@ -8,11 +8,12 @@ import pytest
 import redis
 
 from harness import await_event, long_or_short, receive_line, resp
-from test_export_memory import measure
-from test_node_memory import MIB, answer_of, memory
-from test_reservations import stopped
-from test_search_changes import repeating
-from test_search_process import COUNT, CREATE, conditions, figure, indexed, with_bug
+from support.health import condition_set
+from support.memory import MIB, measure, memory
+from support.processes import stopped_pid
+from support.replies import answer_of
+from support.search import repeating
+from support.search_process import COUNT, CREATE, figure, indexed, with_bug
 
 WRITE_RARE_WORDS = """for i = ARGV[1], ARGV[2] do
     local words = {}
@@ -53,10 +54,10 @@ def test_a_document_waits_alone_for_memory(make_cluster, text, room):
     for key in "kept", "deleted":
         client.rename(key, f"d:{key}")
     assert re.match("OOM the key 'd:(kept|deleted)' is not indexed, because it waits for room", answer_of(client, *COUNT))
-    await_event("health says so", lambda: conditions(node) & {"document_deferred", "index_failed"} == {"document_deferred"}, every=0.1)
+    await_event("health says so", lambda: condition_set(node) & {"document_deferred", "index_failed"} == {"document_deferred"}, every=0.1)
     client.delete("d:deleted", "d:0")
     measure(node, 500 * MIB)
-    await_event("it is indexed", lambda: not conditions(node), every=0.1)
+    await_event("it is indexed", lambda: not condition_set(node), every=0.1)
     assert sorted(client.execute_command("FT.SEARCH", "i", "*", "NOCONTENT")[1:]) == ["d:1", "d:2", "d:kept"]
     assert "does not fit" not in node.log()
 
@@ -70,14 +71,14 @@ def test_no_search_misses_a_key_that_is_too_large_to_index(make_cluster, remedy)
     client.rename("large", "d:large")
     for search in COUNT, ("FT.AGGREGATE", "i", "*"), ("FT.PROFILE", "i", "SEARCH", "QUERY", "word"):
         assert answer_of(client, *search).startswith("OOM the key 'd:large' is not indexed, because its fields are too large")
-    await_event("health says so", lambda: "index_failed" in conditions(node), every=0.1)
+    await_event("health says so", lambda: "index_failed" in condition_set(node), every=0.1)
     assert client.execute_command("FT.SEARCH", "other", "*") == [0] and "word" in client.execute_command("FT.EXPLAIN", "i", "word")
     node.ctl("restart", "search")
     assert "'d:large' is not indexed" in answer_of(client, *COUNT)
     with pytest.raises(redis.ResponseError, match="'d:large' is not indexed"):
         client.pipeline().execute_command(*COUNT).delete("d:0").execute()
     client.execute_command(*remedy)
-    await_event("health is content", lambda: not conditions(node), every=0.1)
+    await_event("health is content", lambda: not condition_set(node), every=0.1)
     assert client.execute_command(*COUNT) == [3 + (remedy[0] == "HSET")]
 
 
@@ -125,7 +126,7 @@ def test_a_cache_with_an_index_shrinks_to_a_lower_limit(make_cluster, share, lag
     add_documents(client, 6000, **{"suffix" if lag == "removals" else "pad": "x" * 1000})
     assert client.execute_command(*COUNT) == [6000]
     limit = int(empty + (measure(node, 510 * MIB) - empty) * share) * 100 // 90
-    with stopped(node.pid("search")) if lag in ("documents", "removals") else contextlib.nullcontext():
+    with stopped_pid(node.pid("search")) if lag in ("documents", "removals") else contextlib.nullcontext():
         if lag == "documents":
             add_documents(client, 200, suffix="new")
         measure(node, limit)
@@ -195,7 +196,7 @@ def test_searches_finish_while_a_peer_writes_faster_than_indexing(make_mesh):
     def write(call, n):
         call("EVAL", script, 1, f"d:{{{n % 100}}}", " ".join(f"#w{n % 7}x{j}" for j in range(100)))
 
-    with stopped(writer.pid("search")), repeating(writer, write):
+    with stopped_pid(writer.pid("search")), repeating(writer, write):
         await_event("the load runs", lambda: client.dbsize() >= 10000, every=0.05)
         for _ in range(4):
             assert client.execute_command(*COUNT)[0] >= 10000

@@ -12,12 +12,10 @@ import pytest
 import redis
 from harness import await_event, receive, resp
 from slow_link import SlowRelay
-from test_search_changes import DOCUMENTS, HASHES, Client, pairs, repeating, three_primaries
-from test_search_process import freeze
+from support.replies import pairs
+from support.search import HASHES, SEARCH, SETUP, Client, prepared, repeating, three_primaries, transact
+from support.search_process import freeze
 
-SEARCH = "FT.SEARCH h *"
-SETUP = ["FLUSHALL", HASHES, DOCUMENTS, "FT.CREATE all SCHEMA n NUMERIC", "FT.ALIASADD alias h", "SET d:text x", "HSET other n 9",
-         'JSON.SET d:json $ {"n":1,"a":[]}', *(f"HSET d:{i} n {i}" for i in range(4)), "COPY d:0 d:0 DB 1", "COPY d:0 d:far DB 1"]
 # {a search: writes that change its answer}
 CHANGES = {
     SEARCH: ["DEL d:0", "UNLINK d:0 d:1 d:2", "HSET d:new n 7", "HSET d:1 unindexed x", "HINCRBY d:2 n 1", "HDEL d:0 n", "SET d:0 x",
@@ -35,18 +33,8 @@ HARMLESS = ["SET d:text y", "DEL d:text d:none", "HSET other n 1", "JSON.DEL d:j
             "FT.DROPINDEX j DD"]
 
 
-def prepared(node):
-    call = Client(node)
-    call.many(SETUP)
-    return call
-
-
 def request(script):
     return b"".join(resp(*line.split()) for line in script.split("; "))
-
-
-def transact(call, script):
-    return call.many(["MULTI", *script.split("; "), "EXEC"])[-1]
 
 
 def check_like_a_pipeline(call, script):

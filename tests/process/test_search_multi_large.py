@@ -5,7 +5,7 @@ import random
 import pytest
 import redis
 from harness import long_or_short, seeded
-from test_search_changes import Client
+from support.search import Client
 
 MIB = 1 << 20
 INDEXES = ["FT.CREATE h PREFIX 1 d: SCHEMA n NUMERIC body TEXT", "FT.CREATE j ON JSON PREFIX 1 j: SCHEMA $.n AS n NUMERIC $.body AS body TEXT"]

@@ -4,7 +4,7 @@ import struct
 
 import pytest
 from harness import long_or_short, seeded
-from test_search_changes import Client
+from support.search import Client
 
 VECTOR = "VECTOR HNSW 8 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2 EF_RUNTIME 100"
 INDEXES = {

@@ -3,7 +3,7 @@ import re
 from pathlib import Path
 
 from harness import await_event, seeded
-from test_search_changes import Client, repeating
+from support.search import Client, repeating
 
 
 def filled(node):

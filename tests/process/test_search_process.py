@@ -1,8 +1,6 @@
 """The search process as clients and operators meet it: its life, crashes, limits and reports."""
 import contextlib
 import json
-import os
-import platform
 import random
 import re
 import select
@@ -21,33 +19,18 @@ import modes
 import monitoring
 from certificates import Authority
 from harness import await_event, receive, receive_line, resp
+from support.health import condition_set
+from support.replies import error_of
+from support.search_process import COUNT, CREATE, figure, fill, freeze, indexed, with_bug
 
-CREATE = ("FT.CREATE", "i", "PREFIX", 1, "d:", "SCHEMA", "t", "TEXT", "n", "NUMERIC")
-COUNT = ("FT.SEARCH", "i", "*", "LIMIT", 0, 0)
 # Minutes of work on the documents of slow_node().
 SLOW = ("FT.AGGREGATE", "i", "*", "LOAD", 1, "@pad", *["FILTER", "strlen(upper(lower(upper(@pad)))) > 0"] * 250,
         "GROUPBY", 0, "REDUCE", "COUNT", 0)
-INSTRUCTIONS = {"x86_64": {"trap": b"\x0f\x0b", "loop": b"\xeb\xfe"}, "aarch64": {"trap": bytes(4), "loop": b"\0\0\0\x14"}}
-
-
-def fill(client, numbers, fields=lambda i: {"t": "word", "n": i}):
-    pipe = client.pipeline(transaction=False)
-    for i in numbers:
-        pipe.hset(f"d:{i}", mapping=fields(i))
-    return pipe.execute(raise_on_error=False)
 
 
 def rare_words(i):
     """Fields whose index is much larger than they are."""
     return {"t": " ".join(f"w{i}x{j}" for j in range(50))}
-
-
-def indexed(node, count=3):
-    client = node.client()
-    fill(client, range(count))
-    client.execute_command(*CREATE)
-    assert client.execute_command(*COUNT) == [count]
-    return client
 
 
 def slow_node(make_cluster):
@@ -57,27 +40,8 @@ def slow_node(make_cluster):
     return node, client
 
 
-def error_of(client, *words):
-    with pytest.raises(redis.ResponseError) as caught:
-        client.execute_command(*words)
-    return str(caught.value)
-
-
-def figure(client, name):
-    return client.info("search")[f"search_{name}"]
-
-
 def await_figure(client, name, value):
     await_event(f"{name} is {value}", lambda: figure(client, name) == value, every=0.02)
-
-
-def conditions(node):
-    return {c["condition"] for c in node.status()["conditions"]}
-
-
-def freeze(node):
-    pid = node.kill("search", 0, signal.SIGSTOP)[0]["pid"]
-    await_event("all its threads have stopped", lambda: all(harness.process_state(int(t)) == "T" for t in os.listdir(f"/proc/{pid}/task")))
 
 
 def send_search(node, client, data):
@@ -87,17 +51,6 @@ def send_search(node, client, data):
     address = "%s:%d" % s.getsockname()
     await_event("the search has begun", lambda: any(c["addr"] == address and c["cmd"].startswith("ft.") for c in client.client_list()))
     return s
-
-
-def with_bug(directory, function, instruction):
-    """Returns the directory of programs whose search process has that instruction at the start of a function."""
-    directory.mkdir()
-    for program in harness.BIN.glob("bulkhead*"):
-        (shutil.copy if program.name in ("bulkheadd", "bulkhead-search") else os.symlink)(program.resolve(), directory / program.name)
-    with open(directory / "bulkhead-search", "r+b") as file:
-        file.seek(harness.function_offset(file.name, function))
-        file.write(INSTRUCTIONS[platform.machine()][instruction])
-    return directory
 
 
 def test_the_process_runs_only_while_there_is_an_index(make_cluster):
@@ -114,7 +67,7 @@ def test_the_process_runs_only_while_there_is_an_index(make_cluster):
     await_figure(client, "documents", 3)
     client.execute_command("FT.DROPINDEX", "i")
     await_event("the slot is gone", lambda: "search" not in node.status(), every=0.1)
-    assert figure(client, "memory_bytes") == 0 and not conditions(node)
+    assert figure(client, "memory_bytes") == 0 and not condition_set(node)
     indexed(node)
 
 
@@ -228,7 +181,7 @@ def test_searches_fail_while_it_is_stopped(make_cluster):
     freeze(node)
     client.config_set("shard-timeout-ms", 5000)
     assert error_of(client, *COUNT).startswith("TRYAGAIN the search process is unavailable")
-    assert "process_down" in conditions(node)
+    assert "process_down" in condition_set(node)
     client.config_set("shard-timeout-ms", 60000)
     node.expect_errors("search 0 .*(frozen|SIGKILL)")
     client.config_set("worker-frozen-ms", 1000)
@@ -291,7 +244,7 @@ def test_a_document_that_crashes_it_fails_the_searches(make_cluster, tmp_path):
     fill(client, [7])
     assert error_of(client, *COUNT).startswith("QUARANTINED the key 'd:7' is not indexed")
     assert "key 'd:7'" in node.ctl("crash", "show", "2")
-    assert "document_quarantined" in conditions(node) and figure(client, "indexing_failures") == 1
+    assert "document_quarantined" in condition_set(node) and figure(client, "indexing_failures") == 1
     client.delete("d:7")
     with pytest.raises(redis.ResponseError, match="QUARANTINED the key 'd:7'"):
         client.pipeline().hset("d:7", mapping={"t": "word", "n": 7}).execute_command(*COUNT).delete("d:7").execute()
@@ -363,7 +316,7 @@ def test_an_index_that_does_not_fit_fails_until_it_does(make_cluster):
     client.execute_command("FT.CREATE", "big", "PREFIX", 1, "{e}", "SCHEMA", "t", "TEXT")
     big = ("FT.SEARCH", "big", *COUNT[2:])
     assert error_of(client, *big).startswith("OOM the index does not fit")
-    await_event("only the index suffers", lambda: conditions(node) == {"index_failed"} and node.status()["memory"]["state"] == "easy", every=0.05)
+    await_event("only the index suffers", lambda: condition_set(node) == {"index_failed"} and node.status()["memory"]["state"] == "easy", every=0.05)
     assert client.execute_command(*COUNT) == [3]
     info = client.execute_command("FT.INFO", "big")
     assert int(info[info.index("indexing") + 1]) == 0 and info[info.index("Index Errors") + 1][-1] == "OOM failure"

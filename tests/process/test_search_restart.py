@@ -11,10 +11,9 @@ import pytest
 from harness import await_event
 from installation import replace
 from resharding import reshard
-from test_export_memory import measure
-from test_node_memory import MIB
-from test_search_changes import Client, repeating
-from test_search_process import with_bug
+from support.memory import MIB, measure
+from support.search import Client, repeating
+from support.search_process import with_bug
 
 VECTOR = "VECTOR {} 6 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2"
 HASHES = f"FT.CREATE h PREFIX 1 d: SCHEMA t TEXT WITHSUFFIXTRIE g TAG n NUMERIC SORTABLE INDEXMISSING p GEO v {VECTOR.format('HNSW')}"

@@ -4,10 +4,11 @@ import pytest
 from cluster import await_equal
 from harness import await_event
 from resharding import reshard
-from test_clock_steps import Clock
-from test_colocate import restart
-from test_colocate_cluster import await_changed, await_formed
-from test_search_changes import Client, await_index
+from support.colocation import await_changed
+from support.membership import await_formed
+from support.processes import restart
+from support.search import Client, await_index
+from support.wall_clock import Clock
 
 CREATE = ["FT.CREATE h SKIPINITIALSCAN SCHEMA n NUMERIC", "FT.CREATE j ON JSON SKIPINITIALSCAN SCHEMA $.n AS n NUMERIC"]
 HASH, JSON = "HSET @ n 1 a 1 b 1 c 1 d 1", 'JSON.SET @ $ {"n":1,"a":1}'

@@ -1,6 +1,6 @@
 """Files with secrets, as people paste and save them."""
 import pytest
-from test_backup_tools import run
+from support.programs import run
 
 SECRET = "5e" * 32
 

@@ -10,8 +10,8 @@ import pytest
 import harness
 import monitoring
 from harness import await_event, is_closed, receive, receive_line, resp
-from test_discovery import NAME, ask, await_primary, connect, start
-from test_failover import ask as send, call, connection
+from support.discovery import NAME, ask, await_primary, connect, start
+from support.failover import ask as send, call, connection
 
 WHERE = ("SENTINEL", "GET-MASTER-ADDR-BY-NAME", NAME)
 PATIENT = {"writers": "primary", "down_after_milliseconds": 120000}  # so that a loaded machine causes no failover

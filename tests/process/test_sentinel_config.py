@@ -7,7 +7,7 @@ import redis
 import harness
 from cluster import SECRET
 from harness import await_event, free_port
-from test_discovery import ask
+from support.discovery import ask
 
 MONITOR = "sentinel monitor mymaster 127.0.0.1 6379 2\n"
 # In the form in which Sentinel leaves the file.

@@ -1,21 +1,15 @@
 """Settings from BULKHEAD_* variables and the files that they name; node-id from the host name."""
-import os
 import subprocess
 
 import pytest
 from harness import BIN
 from prerequisites import unavailable
+from support.programs import check_variables
 
 # What Kubernetes sets for the Services bulkhead and bulkhead-primary, and what the tools use.
 FOREIGN = {"BULKHEAD_PORT": "tcp://10.0.0.1:6379", "BULKHEAD_PRIMARY_PORT": "tcp://10.0.0.2:6379", "BULKHEAD_SERVICE_PORT": "6379",
            "BULKHEAD_SERVICE_HOST": "10.0.0.1", "BULKHEAD_PORT_6379_TCP_PORT": "6379", "BULKHEAD_PEERS_SERVICE_PORT": "1",
            "BULKHEAD_BIN": "src", "BULKHEAD_LONG": "1", "BULKHEAD_USER": "bob", "BULKHEAD_PASSWORD": "x", "BULKHEAD_": "x"}
-
-
-def check(directory, variables, prefix=()):
-    done = subprocess.run([*prefix, BIN / "bulkheadd", "--check"], cwd=directory, env={"PATH": os.environ["PATH"], **variables},
-                          capture_output=True, text=True, timeout=60, check=False)
-    return done.returncode, (done.stdout + done.stderr).replace(str(directory), "")
 
 
 def test_variables_override_the_file_and_stay_out_of_it(make_cluster):
@@ -71,7 +65,7 @@ def test_a_reload_reads_the_value_file_again(make_cluster, tmp_path, monkeypatch
 def test_checked(tmp_path, variables, status, message):
     (tmp_path / "port").write_text("7001\n")
     (tmp_path / "lines").write_text("hunter\nhunter\n")
-    code, output = check(tmp_path, variables)
+    code, output = check_variables(tmp_path, variables)
     assert code == status and message in output and "hunter" not in output
 
 
@@ -82,7 +76,7 @@ def test_node_id_from_the_host_name(tmp_path, host, node_id):
               "import os, socket, sys; socket.sethostname(sys.argv[1]); os.execv(sys.argv[2], sys.argv[2:])", host]
     if subprocess.run([*prefix, "/bin/true"], check=False).returncode != 0:
         unavailable("UTS namespaces are not permitted on this machine")
-    code, output = check(tmp_path, {"BULKHEAD_NODE_ID": "auto", "BULKHEAD_CLUSTER_SECRET": "5e" * 16}, prefix=prefix)
+    code, output = check_variables(tmp_path, {"BULKHEAD_NODE_ID": "auto", "BULKHEAD_CLUSTER_SECRET": "5e" * 16}, prefix=prefix)
     if node_id:
         assert code == 0 and f"node-id {node_id}\n" in output
     else:

@@ -3,7 +3,6 @@ import concurrent.futures
 import contextlib
 import itertools
 import os
-import re
 import shutil
 import signal
 import threading
@@ -11,49 +10,10 @@ import threading
 import pytest
 import redis
 from harness import await_event, long_or_short, process_state
-from modes import MODES, await_copies, await_settled, call, read, start_together, write
-from test_archive import await_archived, state
-from test_backup_tools import verify
-from test_hostile_proxy import Page
-
-DATA = {f"key:{i}": f"value:{i}" for i in range(40)}
-ON_SHARD = [[key for key in DATA if redis.crc.key_slot(key.encode()) // 8192 == shard] for shard in (0, 1)]
-
-
-def make_filled(make_mesh, shards=(2, 1, 1), **settings):
-    mesh = make_mesh(shards, start=False, **settings)
-    start_together(mesh)
-    write(mesh, DATA)
-    await_event("the shard has data", lambda: mesh[0].shard_info(0)["keys"])
-    await_copies(mesh, len(DATA))
-    return mesh
-
-
-def checkpoint(node):
-    """Afterwards recovery cannot do without it."""
-    def covers_first_file():
-        node.ctl("checkpoint")
-        return not (node.directory / "wal/shard-0/000000000001.log").exists()
-
-    await_event("the WAL is deleted", covers_first_file, every=0.2)
-
-
-def corrupt(node, pattern):
-    node.expect_errors("corrupt|missing", "SIGSEGV", "is held", "cannot start", "WORKERLOST")
-    directory = node.directory / "wal/shard-0"
-    await_event("older checkpoints are deleted", lambda: len(list(directory.glob("*.checkpoint"))) <= 1)
-    (path, *_) = [path for path in sorted(directory.glob(pattern)) if b"value:" in path.read_bytes()]
-    damaged = path.read_bytes().replace(b"value:", b"??????")
-    path.write_bytes(damaged)
-    return path.name, damaged
-
-
-def hold(node):
-    checkpoint(node)
-    damage = corrupt(node, "*.checkpoint")
-    node.kill("worker", 0, signal.SIGSEGV)
-    await_event("the shard is held", lambda: node.slot("worker", 0)["state"] == "held")
-    return damage
+from modes import MODES, await_copies, await_settled, call, read, write
+from support.archives import await_archived, state, verify
+from support.shard_damage import DATA, ON_SHARD, checkpoint, corrupt, hold, make_filled, mark_lost
+from support.shared_memory import Page
 
 
 @contextlib.contextmanager
@@ -64,11 +24,6 @@ def frozen(pid):
         yield
     finally:
         os.kill(pid, signal.SIGCONT)
-
-
-def mark_lost(node):
-    members = node.directory / "bulkhead.members"
-    members.write_text(re.sub(r"((?:seed .*\n)+)", rf"\1lost {2**64 - 1} {2**64 - 1} 0 0 .\n", members.read_text()))
 
 
 def repair_when_possible(node):

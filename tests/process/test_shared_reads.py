@@ -4,7 +4,7 @@ import time
 import pytest
 
 from harness import await_event
-from test_failover import primary_of
+from support.failover import primary_of
 
 HOT = [f"hot:{i}" for i in range(200)]
 COLD = [f"cold:{i}" for i in range(3000)]

@@ -8,22 +8,11 @@ import time
 import harness
 import pytest
 from harness import await_event, describe, long_or_short, step_kill, step_kill_in_background
+from support.processes import stopped_pid
 
 # How long a proxy that is stopped in a publication may hold the others up: 0.4 s, and the time of a slow host;
 # far less than it takes to find out without knowing of publications.
 PUBLICATION_S = 25
-
-
-@contextlib.contextmanager
-def stopped(pid):
-    os.kill(pid, signal.SIGSTOP)
-    try:
-        # The supervisor may already have killed a proxy that stopped in a publication.
-        await_event("it stands still", lambda: harness.process_state(pid) == "T" or not harness.is_alive(pid))
-        yield
-    finally:
-        with contextlib.suppress(ProcessLookupError):
-            os.kill(pid, signal.SIGCONT)
 
 
 def test_stopped_worker_holds_only_its_shard(make_cluster):
@@ -33,7 +22,7 @@ def test_stopped_worker_holds_only_its_shard(make_cluster):
     load = cluster.load(clients=0, probes=4, mix="set=4,incr=5").await_running()
     for victim in range(long_or_short(4, 2)):
         others = [s for s in range(4) if s != victim]
-        with stopped(cluster.pid("worker", victim)):
+        with stopped_pid(cluster.pid("worker", victim)):
             before = load.await_tick()["shards"][victim]
             load.await_progress(300, shards=others)
             # What had been answered into the rings before the stop may still arrive.
@@ -69,7 +58,7 @@ def test_stopped_worker_during_multis(make_cluster):
     cluster = make_cluster(shards=4, proxies=2)
     load = cluster.load(clients=30, probes=1).await_running()
     for round_ in range(long_or_short(20, 4)):
-        with stopped(cluster.pid("worker", round_ % 4)):
+        with stopped_pid(cluster.pid("worker", round_ % 4)):
             time.sleep(0.2)  # how long it stands still
         load.await_progress(20)
     load.stop_clean()
@@ -83,7 +72,7 @@ def test_worker_that_stands_still_is_replaced(make_cluster):
     slot, at = cluster.kill("worker", 0, signal.SIGSTOP)
     load.await_progress(50, shards=[1])
     # The short run pauses the load to save CPU time; its requests to shard 0 stay pending.
-    with long_or_short(contextlib.nullcontext(), stopped(load.process.pid)):
+    with long_or_short(contextlib.nullcontext(), stopped_pid(load.process.pid)):
         cluster.await_successor(slot)
     print(f"a stopped worker was replaced after {time.monotonic() - at:.1f} s (stall limit 3 s)")
     load.await_progress(20)
@@ -104,7 +93,7 @@ def test_stopped_proxy_holds_only_its_clients(make_cluster):
             if load is None:
                 load = load_on_proxies(cluster, may_lose=victim)
                 before = cluster.slot("proxy", victim)
-            with stopped(before["pid"]):
+            with stopped_pid(before["pid"]):
                 began = time.monotonic()
                 load.await_progress(50, tags=[1 - victim], seconds=PUBLICATION_S)
                 waits.append(time.monotonic() - began)
@@ -201,7 +190,7 @@ def test_stopped_supervisor_is_not_missed(make_cluster):
     cluster = make_cluster(shards=2, proxies=2)
     load = cluster.load(clients=20, probes=1).await_running()
     slot = cluster.slot("worker", 1)
-    with stopped(cluster.process.pid):
+    with stopped_pid(cluster.process.pid):
         load.await_progress(500)
         cluster.kill_slot(slot)
         load.await_progress(1, shards=[0])
@@ -226,7 +215,7 @@ def test_a_dead_coordinator_frees_its_participants_without_the_supervisor(make_c
     script = "if redis.call('INCR', KEYS[2]) == 1 then while true do end end return 7"
     caller.sendall(harness.resp("EVAL", script, 2, near, far))
     await_event("the script holds the other shard", lambda: ask("STRLEN", far).startswith(b"-BUSY"))
-    with stopped(cluster.process.pid):
+    with stopped_pid(cluster.process.pid):
         cluster.kill_slot(slot)
         await_event("that shard has undone its part, and serves", lambda: ask("INCRBY", far, 10) == b":10\r\n")
     assert harness.receive(caller, lambda data: data.endswith(b"\r\n")) == b":7\r\n"

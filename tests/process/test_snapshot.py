@@ -11,7 +11,7 @@ import threading
 import pytest
 import redis
 from harness import BIN, await_event, long_or_short, resp
-from test_log import digest, fill
+from support.wal import digest, fill
 
 WIDTH = 12
 

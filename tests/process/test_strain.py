@@ -7,10 +7,10 @@ import pytest
 import harness
 from harness import TOOLS, await_event, long_or_short
 from slow_link import SlowRelay
-from test_clock_steps import HOUR, Clock
-from test_failing_disk import FULL, GOOD
-from test_failover import primary_of
-from test_strong_replies import serving_primary
+from support.disks import FULL, GOOD
+from support.failover import primary_of
+from support.strong import serving_primary
+from support.wall_clock import HOUR, Clock
 
 
 def write(node, megabytes, keys=2000):

@@ -1,9 +1,7 @@
 """Real queues and locks under `consistency = strong`, while the primary is killed and cut off; see applications/trial.py."""
 import harness
 from applications import trial
-from test_applications import WAYS, applications  # noqa: F401
-
-__all__ = ["applications"]
+from support.applications import WAYS
 
 FAULTS = harness.long_or_short(5, 1) * ["kill", "partition", "lose_majority"]
 

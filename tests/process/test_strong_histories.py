@@ -5,7 +5,7 @@ import harness
 from applications import hosts
 from consistency import faults, trial
 from monitoring import program
-from test_applications import provide
+from support.applications import provide
 
 LONG_S = 450  # for each of four clusters
 EVERYTHING = faults.NETWORK + faults.PROCESSES + faults.DISKS + 2 * faults.SCENARIOS + faults.PLANNED
@@ -29,7 +29,6 @@ def test_three_nodes(tmp_path):
 if harness.IS_LONG:
     def test_five_nodes(tmp_path):
         check(tmp_path, 5, ["split", "lose_disk"])
-
 
 # Rules that the fault build can break, and the fault that shows it best.
 RULES = {"strong.commit": "isolate"}

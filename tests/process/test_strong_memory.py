@@ -6,35 +6,12 @@ import signal
 import pytest
 import redis
 
-import cluster
 from harness import await_event, resp, status_kib
 from memory_watch import MemoryWatch
-from test_failover import primary_of
-from test_strong_voters import await_reply, start
-
-MIB = 1 << 20
-TIGHT = {"node_memory": "128mb", "maxmemory": "96mb"}
-JOBS = 55000
-
-
-class MeteredRelay(cluster.Relay):
-    """Falls silent after 12 MiB, counted from when `recorded` is set."""
-
-    @property
-    def mode(self):
-        return "silent" if self._mode == "open" and len(self.recorded or "") > 12 * MIB else self._mode
-
-    @mode.setter
-    def mode(self, mode):
-        self._mode = mode
-
-
-def fill_queue(mesh, name="jobs"):
-    primary = primary_of(mesh)
-    for first in range(0, JOBS, 500):
-        primary.redis.rpush(name, *(f"{i:01000}" for i in range(first, first + 500)))
-    assert primary.redis.wait(len(mesh) - 1, 60000) == len(mesh) - 1
-    return primary
+from support.failover import primary_of
+from support.memory import MIB
+from support.state_sync import STRONG_JOBS, TIGHT_STRONG, MeteredRelay, fill_queue
+from support.strong import await_reply, start_with_key
 
 
 def write_keys(node, count, fill):
@@ -50,16 +27,16 @@ def await_repaired(nodes):
 
 
 def test_a_write_that_is_larger_than_the_backlog_is_confirmed(make_mesh):
-    mesh = start(make_mesh, (2, 2, 1), **TIGHT)
+    mesh = start_with_key(make_mesh, (2, 2, 1), **TIGHT_STRONG)
     primary = fill_queue(mesh)
-    assert primary.redis.rpush("jobs", "x" * 5 * MIB) == JOBS + 1
+    assert primary.redis.rpush("jobs", "x" * 5 * MIB) == STRONG_JOBS + 1
     await_repaired(mesh)
     primary.crash()
-    await_reply([node for node in mesh if node is not primary], JOBS + 1, "LLEN", "jobs")
+    await_reply([node for node in mesh if node is not primary], STRONG_JOBS + 1, "LLEN", "jobs")
 
 
 def test_a_former_primary_replaces_a_queue_that_does_not_fit_twice(make_mesh):
-    mesh = start(make_mesh, (2, 2, 2), **TIGHT)
+    mesh = start_with_key(make_mesh, (2, 2, 2), **TIGHT_STRONG)
     old = fill_queue(mesh)
     gossip = old.pid("gossip")
     with old.connect() as s:
@@ -70,11 +47,11 @@ def test_a_former_primary_replaces_a_queue_that_does_not_fit_twice(make_mesh):
     os.kill(gossip, signal.SIGCONT)
     survivors = [node for node in mesh if node is not new]
     await_repaired(survivors)
-    await_reply(survivors, JOBS, "LLEN", "jobs")
+    await_reply(survivors, STRONG_JOBS, "LLEN", "jobs")
 
 
 def test_a_replica_that_the_majority_needs_catches_up(make_mesh):
-    mesh = start(make_mesh, (2, 2, 2), **TIGHT)
+    mesh = start_with_key(make_mesh, (2, 2, 2), **TIGHT_STRONG)
     primary = primary_of(mesh)
     late, other = (node for node in mesh if node is not primary)
     write_keys(primary, 8000, "a")
@@ -88,7 +65,7 @@ def test_a_replica_that_the_majority_needs_catches_up(make_mesh):
 
 
 def test_a_replica_frees_a_deleted_queue_before_it_copies_the_next(make_mesh):
-    mesh = start(make_mesh, (2, 2, 2), **TIGHT)
+    mesh = start_with_key(make_mesh, (2, 2, 2), **TIGHT_STRONG)
     primary = fill_queue(mesh)
     late, other = (node for node in mesh if node is not primary)
     late.stop()
@@ -99,12 +76,12 @@ def test_a_replica_frees_a_deleted_queue_before_it_copies_the_next(make_mesh):
     other.crash()
     late.start()
     await_repaired([primary, late])
-    await_reply([primary, late], JOBS, "LLEN", name)
+    await_reply([primary, late], STRONG_JOBS, "LLEN", name)
 
 
 def test_a_full_replica_copies_a_queue_with_one_large_job(make_mesh):
     """The job arrives near the end, when there is room for only one more copy of it."""
-    mesh = start(make_mesh, (2, 2, 2), **TIGHT)
+    mesh = start_with_key(make_mesh, (2, 2, 2), **TIGHT_STRONG)
     primary = primary_of(mesh)
     late, other = (node for node in mesh if node is not primary)
     late.stop()
@@ -128,7 +105,7 @@ def test_a_full_replica_copies_a_queue_with_one_large_job(make_mesh):
 
 
 def test_gossip_returns_the_buffers_of_large_writes(make_mesh):
-    mesh = start(make_mesh, (2, 2, 2), **TIGHT)
+    mesh = start_with_key(make_mesh, (2, 2, 2), **TIGHT_STRONG)
     primary = primary_of(mesh)
     before = [status_kib(node.pid("gossip"), "RssAnon") for node in mesh]
     for i in range(20):
@@ -139,7 +116,7 @@ def test_gossip_returns_the_buffers_of_large_writes(make_mesh):
 
 @pytest.mark.parametrize("restarts", [False, True])
 def test_replicas_return_to_their_last_cut_when_the_primary_dies(make_mesh, restarts):
-    mesh = start(make_mesh, (2, 2, 1), relayed=True, relay=MeteredRelay, enable_debug_command="yes", **TIGHT)
+    mesh = start_with_key(make_mesh, (2, 2, 1), relayed=True, relay=MeteredRelay, enable_debug_command="yes", **TIGHT_STRONG)
     primary = fill_queue(mesh)
     primary.redis.execute_command("DEBUG", "DELTA-BYTES", "1mb")
     replicas = [node for node in mesh if node is not primary]
@@ -157,12 +134,12 @@ def test_replicas_return_to_their_last_cut_when_the_primary_dies(make_mesh, rest
             node.start()
     await_repaired(replicas)
     assert any("returning to cut" in node.log() for node in replicas)
-    assert [int(job) for job in primary_of(replicas).redis.lrange("jobs", -5000, -1)] == list(range(JOBS - 5000, JOBS))
-    await_reply(replicas, JOBS, "LLEN", "jobs")
+    assert [int(job) for job in primary_of(replicas).redis.lrange("jobs", -5000, -1)] == list(range(STRONG_JOBS - 5000, STRONG_JOBS))
+    await_reply(replicas, STRONG_JOBS, "LLEN", "jobs")
 
 
 def test_every_node_warns_of_a_voter_that_cannot_follow(make_mesh):
-    mesh = start(make_mesh, **TIGHT)
+    mesh = start_with_key(make_mesh, **TIGHT_STRONG)
     primary = primary_of(mesh)
     small = next(node for node in mesh if node is not primary)
     small.stop()

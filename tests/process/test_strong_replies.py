@@ -1,6 +1,5 @@
 """`consistency = strong` on the side of workers and proxies: what a reply may show, and when it leaves."""
 import contextlib
-import os
 import signal
 import threading
 from concurrent.futures import ThreadPoolExecutor
@@ -9,74 +8,13 @@ import pytest
 import redis
 
 import harness
-from harness import await_event, long_or_short, resp, seeded
+from harness import await_event, long_or_short, seeded
 from power import Disk
-from test_failover import Counter, ask, call, check_counters, connection, primary_of, try_call
-from test_replicated_functions import library
-
-
-def serving_primary(mesh):
-    primary = primary_of(mesh)
-    await_event("it serves", lambda: call(primary, "DEL", "ready") == 0)
-    return primary
-
-
-def start(make_mesh, shards=(2, 1, 3), **options):
-    """Returns the mesh, the primary and the replicas. Any node can win the first election."""
-    mesh = make_mesh(shards, consistency="strong", enable_debug_command="yes", **options)
-    primary = serving_primary(mesh)
-    return mesh, primary, [node for node in mesh if node is not primary]
-
-
-def stale(node, *words):
-    """Returns None if the node closes the connection."""
-    with contextlib.suppress(redis.ConnectionError), connection(node.port) as link:
-        assert ask(link, "READONLY") == "OK"
-        return ask(link, *words)
-    return None
-
-
-def await_stale(nodes, expected, *words):
-    for node in nodes:
-        await_event(f"{words} gives {expected!r} on node {node.node_id}", lambda: stale(node, *words) == expected, every=0.02)
-
-
-def send(node, *commands):
-    link = node.connect()
-    link.sendall(b"".join(resp(*words) for words in commands))
-    return link
-
-
-def lines(link, count):
-    """The next replies, which are a line each; fewer if the node closes the connection."""
-    data = b""
-    with contextlib.suppress(ConnectionResetError):
-        while data.count(b"\r\n") < count and (more := link.recv(1 << 16)):
-            data += more
-    return data.decode().splitlines()
-
-
-def key_count(node):
-    """INFO is not held, so it shows what has been executed."""
-    return node.client().info("keyspace").get("db0", {}).get("keys", 0)
-
-
-@contextlib.contextmanager
-def frozen(pids):
-    try:
-        for pid in pids:
-            os.kill(pid, signal.SIGSTOP)
-            await_event("the process is stopped", lambda: harness.process_state(pid) == "T")
-        yield
-    finally:
-        for pid in pids:
-            with contextlib.suppress(ProcessLookupError):
-                os.kill(pid, signal.SIGCONT)
-
-
-def frozen_workers(nodes):
-    """Replicas go on granting the lease, but acknowledge no cut."""
-    return frozen([node.pid("worker", 0) for node in nodes])
+from support.failover import Counter, ask, call, check_counters, connection, primary_of, try_call
+from support.functions import library
+from support.processes import frozen, frozen_workers
+from support.strong import await_stale, key_count, serving_primary, stale, start
+from support.wires import lines, send
 
 
 def test_commands_work_on_the_primary_and_replicas_need_readonly(make_mesh):

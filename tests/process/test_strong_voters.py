@@ -9,30 +9,14 @@ import redis
 
 import harness
 from harness import await_event
-from test_failover import ask, connection, primary_of, try_call
-from test_strong_replies import await_stale, lines, send
-
-
-def await_status(nodes, field, expected):
-    for node in nodes:
-        await_event(f"{field} is {expected!r} on node {node.node_id}",
-                    lambda: node.cluster_status()[field] == expected, every=0.02)
+from support.failover import ask, connection, primary_of, try_call
+from support.strong import await_reply, await_stale, await_status, start_with_key
+from support.wires import lines, send
 
 
 def await_obstacle(node, part):
     await_event(f"node {node.node_id} says {part!r}",
                 lambda: part in node.cluster_status().get("primary", {}).get("obstacle", ""), every=0.02)
-
-
-def await_reply(nodes, expected, *words):
-    """From whichever node is the primary."""
-    await_event(f"{words} gives {expected!r}", lambda: any(try_call(node, *words) == expected for node in nodes), every=0.02)
-
-
-def start(make_mesh, shards=(1, 1, 1), **options):
-    mesh = make_mesh(shards, consistency="strong", **options)
-    await_reply(mesh, "OK", "SET", "key", "first")
-    return mesh
 
 
 @pytest.mark.parametrize("options, cause", [
@@ -78,7 +62,7 @@ def test_a_cluster_moves_to_the_mode_and_back(make_mesh):
 
 
 def test_a_clean_stop_keeps_the_vote_and_a_copy_does_not(make_mesh, tmp_path):
-    mesh = a, b, c = start(make_mesh)
+    mesh = a, b, c = start_with_key(make_mesh)
     b.stop()
     shutil.copytree(b.directory, tmp_path / "backup", ignore=shutil.ignore_patterns("*.sock", b.log_path.name))
     c.stop()
@@ -106,7 +90,7 @@ def test_a_clean_stop_keeps_the_vote_and_a_copy_does_not(make_mesh, tmp_path):
 
 
 def test_a_cluster_is_founded_again_from_an_old_copy(make_mesh, tmp_path):
-    mesh = _, restored, _ = start(make_mesh)
+    mesh = _, restored, _ = start_with_key(make_mesh)
     await_stale([restored], "first", "GET", "key")
     restored.stop()
     shutil.copytree(restored.directory / "wal", tmp_path / "wal")
@@ -122,7 +106,7 @@ def test_a_cluster_is_founded_again_from_an_old_copy(make_mesh, tmp_path):
 
 
 def test_restarts_and_upgrades_keep_the_data_and_the_votes(make_mesh):
-    mesh = start(make_mesh, (2, 1, 1), shutdown_timeout=60)
+    mesh = start_with_key(make_mesh, (2, 1, 1), shutdown_timeout=60)
     count = 0
     await_reply(mesh, "OK", "SET", "count", count)
     for step in (["restart", "gossip"], ["restart", "--rolling"], ["upgrade"], None):
@@ -141,7 +125,7 @@ def test_restarts_and_upgrades_keep_the_data_and_the_votes(make_mesh):
 
 
 def test_a_primary_that_is_replaced_during_a_restart_closes_its_clients(make_mesh):
-    mesh = start(make_mesh, relayed=True)
+    mesh = start_with_key(make_mesh, relayed=True)
     primary = primary_of(mesh)
     others = [node for node in mesh if node is not primary]
     link = send(primary, ["GET", "key"])
@@ -155,7 +139,7 @@ def test_a_primary_that_is_replaced_during_a_restart_closes_its_clients(make_mes
 
 
 def test_a_voter_without_a_direct_link_is_reported(make_mesh):
-    mesh = start(make_mesh, relayed=True)
+    mesh = start_with_key(make_mesh, relayed=True)
     primary = primary_of(mesh)
     near, far = (node for node in mesh if node is not primary)
     mesh.partition([primary, near], [near, far], mode="silent")
@@ -164,7 +148,7 @@ def test_a_voter_without_a_direct_link_is_reported(make_mesh):
 
 def test_one_handover_follows_another(make_mesh):
     """The successor has also seen the request that made it the primary."""
-    mesh = start(make_mesh)
+    mesh = start_with_key(make_mesh)
     primary = primary_of(mesh)
     for _ in mesh:
         successor = mesh[(mesh.index(primary) + 1) % len(mesh)]
@@ -176,7 +160,7 @@ def test_one_handover_follows_another(make_mesh):
 
 
 def test_a_replacement_without_the_setting_serves_nobody(make_mesh):
-    mesh = start(make_mesh)
+    mesh = start_with_key(make_mesh)
     primary = primary_of(mesh)
     node = next(node for node in mesh if node is not primary)
     node.stop()
@@ -216,7 +200,7 @@ def test_a_fourth_member_votes_once_another_has_left(make_mesh):
 
 
 def test_recovery_after_losing_the_majority(make_mesh):
-    mesh = start(make_mesh)
+    mesh = start_with_key(make_mesh)
     survivor = primary_of(mesh)
     first, second = (node for node in mesh if node is not survivor)
     assert "see cluster recover" in survivor.ctl("cluster", "failover", "--force", check=False).stderr

@@ -7,7 +7,6 @@ import os
 import pty
 import re
 import select
-import shlex
 import signal
 import struct
 import subprocess
@@ -17,6 +16,7 @@ import pytest
 
 import harness
 from harness import await_event
+from support.cross_shard import advised_command, cross_shard_counts, use_cache
 
 
 def start_ctl(node, *words, **options):
@@ -115,13 +115,7 @@ def test_hotkeys_finds_hot_keys_among_many(make_cluster):
     assert node.client().info("bulkhead")["direct_reads"] > 0
 
 
-KINDS = ("commands", "transactions", "scripts", "blocking")
 TOUCH_ALL = "for _, key in ipairs(KEYS) do redis.call('INCR', key) end"
-
-
-def cross_shard_counts(client):
-    info = client.info("bulkhead")
-    return [info[f"cross_shard_{kind}"] for kind in KINDS]
 
 
 def test_cross_shard_requests_are_counted_by_kind(make_cluster):
@@ -148,16 +142,6 @@ def test_cross_shard_requests_are_counted_by_kind(make_cluster):
     expected = "cross-shard 100%: commands 0%, transactions 100%, scripts 0%, blocking 0%\n"
     ctl_during(lambda: client.pipeline().incr(a).incr(far).execute(), lambda out: expected in out,
                node, "top", "--interval", "0.2")
-
-
-def advised_command(text):
-    return shlex.split(re.search(r"^  bulkheadctl (.*)", text, re.M)[1])
-
-
-def use_cache(client, n):
-    """After a write in the same pipeline, MGET goes to the workers."""
-    pages = [f"page:{n * 8 + i}" for i in range(8)]
-    client.pipeline(transaction=False).set(pages[0], 1).mget(pages).execute()
 
 
 @pytest.mark.parametrize("remedy", ["hash tags", "remove"])

@@ -7,18 +7,13 @@ server holds.
 import random
 import select
 import signal
-import sys
 import threading
 import time
-from pathlib import Path
 
 import pytest
 
 from harness import await_event, environment_seed, long_or_short
-
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "integration"))
-
-from wire import Closed, Connection, Push  # pylint: disable=wrong-import-position
+from wire import Closed, Connection, Push
 
 SHARDS = 4
 MODES = {"read": [], "optin": ["OPTIN"], "bcast": ["BCAST", "PREFIX", "cached"], "noloop": ["NOLOOP"]}

@@ -7,10 +7,11 @@ import signal
 import pytest
 
 from harness import await_event
-from test_export_memory import measure
-from test_failover import call, primary_of, try_call
-from test_history import conditions, confirm, converged, files, is_torn, read, replay, run, saved, tear, values
-from test_withdrawal import CONFLICT, FILL, JOBS
+from support.failover import call, primary_of, try_call
+from support.health import condition_details
+from support.memory import measure
+from support.unsent_writes import confirm, converged, files, is_torn, read, replay, run, saved, tear, values
+from support.withdrawals import CONFLICT, FILL, JOBS
 
 TRANSFER = [("INCR", "a"), ("RPUSH", "jobs", "job"), ("INCR", "b")]
 
@@ -108,7 +109,7 @@ def test_a_forced_failover_keeps_no_part(make_mesh):
     replica, primary, keys = tear(make_mesh)
     replica.ctl("cluster", "failover", "--force")
     assert await_event("it serves", lambda: (found := read(replica, "MGET", *keys)) != "LOADING" and found, every=0.05) == ["0", "0"]
-    assert "data_lost" not in conditions(replica) and (replica.directory / "bulkhead.undo").stat().st_size == 0
+    assert "data_lost" not in condition_details(replica) and (replica.directory / "bulkhead.undo").stat().st_size == 0
     primary.start()
     await_event("the unsent transaction arrives", lambda: read(replica, "MGET", *keys) == ["1", "1"], every=0.05)
 
@@ -129,7 +130,7 @@ def test_a_part_whose_rest_is_lost_with_the_primarys_power_is_undone(make_mesh, 
     replica, primary, keys = tear_for_good(make_mesh, tmp_path)
     mesh = [primary.start(), replica]
     assert values(converged(mesh, primary_of(mesh))) == dict.fromkeys(keys, b"0")
-    assert not any("data_lost" in conditions(node) for node in mesh)
+    assert not any("data_lost" in condition_details(node) for node in mesh)
 
 
 def lose_undo_file(replica):
@@ -150,9 +151,9 @@ def test_a_replica_that_cannot_undo_its_part_leads_only_by_force(make_mesh, form
     if former_primary == "forgotten":
         replica.ctl("cluster", "forget", str(primary.node_id), "--force", "--accept-data-loss")
     assert try_call(replica, "SET", "early", 1) != "OK"
-    advice = await_event("health advises", lambda: re.search(r"cannot undo it.*run (cluster .*--force)", conditions(replica).get("no_primary", "")), every=0.05)
+    advice = await_event("health advises", lambda: re.search(r"cannot undo it.*run (cluster .*--force)", condition_details(replica).get("no_primary", "")), every=0.05)
     replica.ctl(*advice[1].split())
-    await_event("health reports it", lambda: "data_lost" in conditions(replica), every=0.05)
+    await_event("health reports it", lambda: "data_lost" in condition_details(replica), every=0.05)
     assert call(replica, "SET", "late", 1) == "OK" and call(replica, "MGET", *keys) == ["1", "0"]
 
 
@@ -166,9 +167,9 @@ def test_a_whole_peer_leads_and_the_replica_saves_what_only_it_has(make_mesh, tm
     mesh = [primary, replica]
     (replica if is_away else primary).start()
     assert primary_of(mesh) is primary
-    await_event("health reports it", lambda: "unsent_writes" in conditions(replica), every=0.05)
+    await_event("health reports it", lambda: "unsent_writes" in condition_details(replica), every=0.05)
     assert values(converged(mesh, primary)) == dict.fromkeys(keys, b"0")
-    assert not any("data_lost" in conditions(node) for node in mesh)
+    assert not any("data_lost" in condition_details(node) for node in mesh)
     assert not replay(primary, files(replica)) and call(primary, "GET", "confirmed") == "1"
 
 
@@ -177,4 +178,4 @@ def test_a_replica_that_cannot_undo_its_part_takes_the_rest(make_mesh):
     lose_undo_file(replica)
     mesh = [primary.start(), replica]
     assert values(converged(mesh, primary_of(mesh))) == dict.fromkeys(keys, b"1")
-    assert not any("data_lost" in conditions(node) or files(node) for node in mesh)
+    assert not any("data_lost" in condition_details(node) or files(node) for node in mesh)

@@ -2,9 +2,10 @@
 import pytest
 
 from harness import await_event
-from test_failover import await_spread, call, primary_of
-from test_history import Failover, conditions, confirm, converged, crash_with_unsent, files, replay, run, saved
-from test_replicated_functions import library
+from support.failover import await_spread, call, primary_of
+from support.functions import library
+from support.health import condition_details
+from support.unsent_writes import Failover, confirm, converged, crash_with_unsent, files, replay, run, saved
 
 
 def load(name, result):
@@ -73,7 +74,7 @@ def test_the_successors_definitions_stand(make_mesh, restarts):
     await_outcome(f.mesh, f.new, expected, [
         text(load("deleted", 1)), text(load("replaced", 1)), "FUNCTION DELETE kept", "FT.DROPINDEX altered", "FT.ALIASDEL link",
         "FT.CREATE dropped _REPLACE", "FT.ALIASUPDATE live other", "FT.DROPINDEX named"])
-    await_event("health reports them", lambda: "unsent_writes" in conditions(f.new), every=0.05)
+    await_event("health reports them", lambda: "unsent_writes" in condition_details(f.new), every=0.05)
     assert set(replay(f.new, files(f.new))) <= {b"-Alias does not exist"}  # the drop may come first
     after = await_event("the indexes are known", lambda: definitions(f.new), every=0.05)
     assert (after["deleted"], after["dropped"], after["live"]) == (library("deleted", 1), ["a", "u"], "other")
@@ -132,7 +133,7 @@ def test_a_definition_is_kept_until_its_file_is_durable(make_mesh):
     (f.new.directory / "unsent").write_text("")
     f.new.allowed_errors += ["cannot save the writes of a former primary"]
     f.mesh.heal()
-    await_event("health says why", lambda: conditions(f.new).get("unsent_writes") == "Not a directory", every=0.05)
+    await_event("health says why", lambda: condition_details(f.new).get("unsent_writes") == "Not a directory", every=0.05)
     assert call(f.new, "WAITAOF", 1, 0, 60000)[0] == 1
     f.new.crash()
     f.restart_old()

@@ -13,17 +13,7 @@ from harness import Cluster, await_event, children_of, free_port, process_state,
 from installation import install, replace, restore
 from manager import Manager
 from power import SYNC_BEGINS, WRITE, Disk
-
-# Reports another ABI, and runs with a layout that the memory does not fit.
-NEXT_ABI = """case $1 in
---check-upgrade | --version) "$REAL" "$@" | sed '1s/abi [0-9]*/abi 9999/' ;;
-*) exec "$REAL" "$@" --set ring-bytes=2mb ;;
-esac"""
-
-
-@pytest.fixture
-def programs_dir(tmp_path):
-    return install(tmp_path / "v1")
+from support.programs import NEXT_ABI, refusal
 
 
 @pytest.fixture
@@ -31,15 +21,6 @@ def manager(tmp_path):
     made = Manager(tmp_path / "notify")
     yield made
     made.end()
-
-
-def refusal(cluster, *words):
-    """The error text of a command that must fail and leave every process running."""
-    before = cluster.pids()
-    done = cluster.ctl(*words, check=False)
-    assert done.returncode == 1, done.stdout + done.stderr
-    assert cluster.pids() == before
-    return done.stderr
 
 
 def test_a_process_keeps_running_if_its_program_is_unusable(make_cluster, programs_dir):

@@ -5,15 +5,11 @@ import time
 from pathlib import Path
 
 from harness import await_event, receive, resp, status_kib
+from support.wakeups import wakeups, write_steadily
 
 
 def system_calls(pid, kind):
     return int(dict(line.split(": ") for line in Path(f"/proc/{pid}/io").read_text().splitlines())[kind])
-
-
-def wakeups(*pids, threads="*"):
-    return sum(int(line.split()[1]) for pid in pids for status in Path(f"/proc/{pid}/task").glob(f"{threads}/status")
-               for line in status.read_text().splitlines() if line.startswith("voluntary"))
 
 
 def expect(connection, text):
@@ -48,12 +44,6 @@ def test_doorbells_are_not_read(make_cluster):
         client.set("key", i)
     for pid, reads in zip(pids, before):
         assert system_calls(pid, "syscr") - reads < writes / 6 + 60 * (time.monotonic() - began)
-
-
-def write_steadily(client, writes):
-    for i in range(writes):
-        client.set("key", i)
-        time.sleep(0.002)
 
 
 def test_a_write_wakes_its_worker_and_gossip_once(make_mesh):

@@ -14,14 +14,13 @@ import pytest
 import redis
 
 from harness import IS_LONG, await_event, long_or_short
-from test_export_memory import measure
-from test_failover import call, primary_of, try_call
-from test_history import FAR, Failover, allow_failover, conditions, confirm, converged, files, read, replay, run, saved, values
-from test_pipeline_order import stopped
+from support.failover import call, primary_of, try_call
+from support.health import condition_details
+from support.memory import measure
+from support.processes import stopped
+from support.unsent_writes import FAR, Failover, allow_failover, confirm, converged, files, read, replay, run, saved, values
+from support.withdrawals import CONFLICT, FILL, JOB, JOBS
 
-JOB, JOBS = "x" * 100_000, 220
-FILL = {"list": ("RPUSH", "{q}", JOB), "stream": ("XADD", "{q}", "*", "job", JOB), "string": ("APPEND", "{q}", JOB)}
-CONFLICT = ("SET", "conflict", "old")
 CASES = {
     "an entry": ("stream", [[("XADD", "{q}", "*", "job", "unsent"), CONFLICT], ("XREADGROUP", "GROUP", "g", "c", "COUNT", 1, "STREAMS", "{q}", ">")]),
     "a removal": ("list", [[("DEL", "{q}"), CONFLICT]]),
@@ -208,7 +207,7 @@ def test_writes_that_have_left_the_wal_are_saved_as_values(make_mesh, make_clust
         measure(node, mib << 20)
     await_replacement(f)
     assert digests(f.old, keys) == digests(f.new, keys) == successors
-    assert "unsent_writes" in conditions(f.old)
+    assert "unsent_writes" in condition_details(f.old)
     assert [commands for commands in saved(f.old) if commands[0].startswith("DEL") and ":bulkhead:unsent" not in commands[0]] == [["DEL {q}removed"]]
     copy = replayed(make_cluster, files(f.old))
     assert digests(copy, written) == former and call(copy, "DBSIZE") == len(written) - 1

@@ -17,6 +17,8 @@ def configured(tree):
     ("src/worker/old.c", NULL_DEREFERENCE, "NullDereference"),
     ("src/proxy/old.c", "int  a;\n", "FAILED format"),
     ("tests/new.py", "import os\n", "imported but unused"),
+    ("tests/test_new.py", "from test_old import KEY\n\nprint(KEY)\n", "FAILED test-imports"),
+    ("tests/support/new.py", "def get():\n    import test_old as old\n    return old\n", "FAILED test-imports"),
     ("scripts/new", "#!/usr/bin/python3\n" + UNTYPED, "no-untyped-def"),
     ("scripts/new", "#!/bin/sh\nrm $1\n", "SC2086"),
 ])

@@ -7,7 +7,7 @@ import redis
 import cluster
 import plain_client
 from harness import Cluster, await_event
-from test_isolation import Outage
+from support.processes import Outage
 
 NAME, PASSWORD = "bulkhead", "applications"
 PORT, PRIMARY_PORT, ADMIN_PORT, PEER_PORT, SENTINEL_PORT = 6379, 6380, 9121, 16379, 26379

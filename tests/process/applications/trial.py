@@ -296,7 +296,7 @@ def run(directory, routes, events, *, redis_server=None, more_programs=(), inter
             "programs": [*programs_for(routes, celery_options), *more_programs],
             "interval_ms": interval_ms, "stalled_ms": stalled_ms}
     done = subprocess.run([*ISOLATED, sys.executable, "-m", __name__, directory, json.dumps(plan, default=str)],
-                          cwd=HERE.parent, timeout=1800, check=False)
+                          cwd=HERE.parent, env={**os.environ, "PYTHONPATH": str(harness.TOP / "tests")}, timeout=1800, check=False)
     history = History(directory / "history")
     print(history.table())
     for log in sorted(directory.glob("**/*log")) if done.returncode != 0 else []:
