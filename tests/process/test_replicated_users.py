@@ -118,6 +118,8 @@ def test_the_files_of_a_new_node_replace_nothing(make_mesh):
     await_login(mesh, "default", "p1")
     await_login(mesh, "extra", "pw")
     await_login(mesh, "gone", "pw", False)
+    await_event("health names the passwords that are not in force", lambda: condition(b, "edit_dropped") == "default, gone")
+    assert [condition(node, "edit_dropped") for node in (a, c)] == [None, None]
 
 
 def test_edits_of_the_files(make_mesh):

@@ -97,14 +97,33 @@ enum edit_gap dropped_edits_gap(const struct supervisor *sup, const struct arg *
 	return gap_from(sup, &dropped, name);
 }
 
+/* A new node takes the users of the cluster that it joins. An operator who replaces nodes in order
+ * to change a password must hear that it has not changed. So of a node's first users, the passwords
+ * count as edits, and this function appends the lines that undo them. */
+static void put_without_passwords(const struct buf *users, struct buf *patch)
+{
+	struct users_entry entry;
+	struct acl_user user;
+
+	for (size_t at = 0; users_text_next(users, &at, &entry);) {
+		users_parse(users, &entry.name, &user);
+		if (user.password_count > 0)
+			buf_printf(patch, "user %.*s %.*s resetpass\n", (int)entry.name.len,
+				   entry.name.ptr, (int)entry.rules.len, entry.rules.ptr);
+		acl_user_free(&user);
+	}
+}
+
 void dropped_edits_review(const struct supervisor *sup, const struct buf *base)
 {
 	const bool may_be_dropped_later = users_wait_state(sup) != USER_SOURCES_ALL;
 	struct buf all = { 0 }, edits = { 0 }, before = dropped;
 	struct users_entry user;
 
-	if (base && base->len > 0) /* a node's first users are no edit */
+	if (base && base->len > 0)
 		users_text_diff(&sup->given_users, base, &edits);
+	else if (base)
+		put_without_passwords(&sup->given_users, &edits);
 	keep_lines(&all, &dropped);
 	keep_lines(&all, &applied);
 	keep_lines(&all, &edits);
