@@ -226,6 +226,18 @@ def test_clients_write_only_after_the_import(make_mesh, start_import, options):
     await_event("all keys are there", lambda: set(read(mesh, [*keys, "imported"]).values()) == {"1"})
 
 
+def test_health_shows_an_import_until_its_terminal_closes(make_mesh, start_import):
+    node, = mesh = make_mesh([1], writers="primary")
+    await_settled(mesh)
+    source = start_import(node)
+    source.write("INCR imported")
+    source.await_applied()
+    assert "an import is running" in node.ctl("health")
+    source.importer.send_signal(signal.SIGHUP)
+    assert source.importer.wait(60) >= 0
+    assert try_set(node, "k") is True and "an import is running" not in node.ctl("health")
+
+
 def test_no_second_copy_erases_the_writes_of_peers(make_mesh, start_import):
     node, peer = make_mesh([1, 1], writers="any")
     source = start_import(node)

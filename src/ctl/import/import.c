@@ -240,6 +240,8 @@ int import_run(const struct control_place *place, int argc, char **argv)
 		login_find_address(place, "bulkheadctl import", im.address);
 	signal(SIGPIPE, SIG_IGN); /* a source that is gone is an error of the call */
 	sigaction(SIGINT, &act, NULL);
+	if (signal(SIGHUP, SIG_IGN) != SIG_IGN) /* nohup has left it ignored */
+		sigaction(SIGHUP, &act, NULL);
 	sigaction(SIGTERM, &act, NULL);
 	if (!run(&im, a.from, a.path) && !im.failure[0])
 		(void)import_fail(&im, INTERRUPTED, "interrupted%s",

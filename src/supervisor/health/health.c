@@ -642,6 +642,14 @@ static void check_clock(const struct supervisor *sup, struct health *h)
 	}
 }
 
+static void check_import(const struct node_import *import, struct health *h)
+{
+	if (import->reserved_dbs != 0 || import->leased_dbs != 0)
+		add(h, HEALTH_IMPORT_RUNNING,
+		    "end bulkheadctl import; in a cluster, a killed one counts for 30 s more",
+		    "an import is running, the writes of other clients get READONLY");
+}
+
 static void check_restore(struct health *h)
 {
 	if (restore_watch_missing() > 0)
@@ -731,6 +739,7 @@ void health_evaluate(struct supervisor *sup, struct health *ret)
 	check_replicas(sup, ret);
 	check_clock(sup, ret);
 	check_restore(ret);
+	check_import(&sup->segments.clock_map->import, ret);
 	check_cluster(sup, ret);
 	if (!sup->was_ready || is_shutting_down(sup))
 		return;
