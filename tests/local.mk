@@ -888,7 +888,6 @@ EXTRA_DIST += \
 	tests/process/test_causal.py \
 	tests/process/test_replicated_functions.py \
 	tests/process/test_replicated_queues.py \
-	tests/process/test_rolling_upgrade.py \
 	tests/process/test_redis_conf.py \
 	tests/process/test_redis_settings.py \
 	tests/process/test_rename_command.py \

@@ -41,7 +41,6 @@ struct retention {
 	unsigned members;
 	struct known_member {
 		unsigned node_id;
-		unsigned protocol_max; /* 0: unknown */
 		bool is_away;
 		uint64_t holds[BH_PARTITIONS / 64];
 	} member[VECTOR_SPANS_MAX];

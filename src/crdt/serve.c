@@ -103,7 +103,7 @@ static void serve_poll(struct replica *r, struct wire *in, struct buf *out)
 	wire_put_u64(out, clock_ms);
 	wire_put_u64(out, sh->page->replica.end);
 	wire_put_u64(out, sh->page->log.end);
-	wire_put_u8(out, replicated_membership(sh) | WORKER_KNOWS_DIFFS | WORKER_KNOWS_HISTORY);
+	wire_put_u8(out, replicated_membership(sh));
 	serve_put_vectors(r, out);
 	wire_end_section(out, begin);
 }

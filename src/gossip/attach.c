@@ -15,7 +15,6 @@
 #include "bulkhead/ipc/control.h"
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/ipc/region.h"
-#include "bulkhead/mesh/colocation.h"
 #include "bulkhead/mesh/management.h"
 #include "bulkhead/mesh/unsent.h"
 #include "bulkhead/redis_cluster/topology.h"
@@ -179,7 +178,6 @@ static void create_mesh(struct gossip *g)
 	config.catch_up =
 		gossippage_catch_up(g->page, g->clock, &g->settings, g->now.mono_us / 1000);
 	g->mesh = mesh_create(&config, &options, g->now);
-	mesh_compare_rules(g->mesh);
 	mesh_open_definitions(g->mesh, g->settings.replicate_users);
 	file_attach(g->mesh);
 	mesh_unsent_attach(g->mesh);

@@ -71,13 +71,8 @@ struct mesh *mesh_create(const struct mesh_config *config, const struct mesh_opt
 	m->members.protocol_max = config->protocol_max != 0 ? config->protocol_max : PEER_VERSION;
 	uint64_t newer = m->members.protocol_max - PEER_VERSION_OLDEST;
 	m->self = (struct identity){ config->node_id, config->shards, config->instance,
-				     newer << PEER_HELLO_VERSION_SHIFT };
-	if (config->protocol_max == 0)
-		m->self.recoveries |= PEER_HELLO_LANES | PEER_HELLO_ACK_PACE |
-				      PEER_HELLO_LARGE_DELTAS | PEER_HELLO_DELTA_PIECES |
-				      PEER_HELLO_DIFFS | PEER_HELLO_UNSENT | PEER_HELLO_PARTS |
-				      PEER_HELLO_PADDING | PEER_HELLO_FORWARDS |
-				      PEER_HELLO_REMOVALS;
+				     newer << PEER_HELLO_VERSION_SHIFT | PEER_HELLO_REQUIRED |
+					     PEER_HELLO_REMOVALS };
 	m->may_adopt_rule = config->may_adopt_rule;
 	memcpy(m->cluster_name, config->cluster_name, strlen(config->cluster_name));
 	m->escrow_key_bound = config->escrow_key_bound;
@@ -379,9 +374,7 @@ bool mesh_wants_input(const struct mesh_stream *s)
 {
 	if (s->is_finished)
 		return false;
-	if (s->link != NULL)
-		return s->link->lanes.is_on || !inbox_is_full(s->link);
-	return s->channel != NULL || fifo_len(&s->in) < 2 * PEER_HANDSHAKE_MAX;
+	return s->link != NULL || s->channel != NULL || fifo_len(&s->in) < 2 * PEER_HANDSHAKE_MAX;
 }
 
 void mesh_receive(struct mesh_stream *s, struct slice bytes)

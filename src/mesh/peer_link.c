@@ -44,7 +44,6 @@ void link_create(struct mesh *m, struct mesh_stream *s, struct peer *peer)
 			partset_add(&l->report.changed, p);
 	}
 	l->ack.changed = l->report.changed;
-	lanes_open(m, l);
 	flow_open(m, l);
 	push_open(m, l);
 	parts_note_disorder(l);

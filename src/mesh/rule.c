@@ -1,7 +1,5 @@
 /* Compares placement rules in the handshake, and decides which node adopts the other's (ADR 117).
  *
- * A node that does not set PEER_HELLO_RULE, such as an older release, has the empty rule for good.
- *
  * Nodes that have reached one rule in different steps hold the moved keys under different origins,
  * and a merge would keep both copies. So two nodes with common writes are refused if each has a
  * relocation that the other lacks, unless none of those moved a key. In strong mode the replica's
@@ -14,18 +12,12 @@
 
 #include "bulkhead/crdt/delta.h"
 #include "bulkhead/crdt/relocate.h"
-#include "bulkhead/mesh/colocation.h"
 #include "catch_up.h"
 #include "membership/members.h"
 #include "membership/origins.h"
 #include "state/lookup.h"
 #include "transport/channel.h"
 #include "transport/connection.h"
-
-void mesh_compare_rules(struct mesh *m)
-{
-	m->self.recoveries |= PEER_HELLO_RULE;
-}
 
 static bool has_keys(const struct mesh *m)
 {
@@ -73,16 +65,11 @@ static enum peer_claim own_claim(const struct mesh *m)
 	return is_alone ? PEER_CLAIM_NEW : m->links == 0 ? PEER_CLAIM_MEMBER : PEER_CLAIM_CONNECTED;
 }
 
-static bool exchanges_rules(const struct mesh *m, const struct mesh_stream *s)
-{
-	return (m->self.recoveries & s->remote.recoveries & PEER_HELLO_RULE) != 0;
-}
-
 static void offer(struct mesh *m, struct mesh_stream *s)
 {
 	const enum peer_claim claim = own_claim(m);
 	const char *text = colocate_current.text;
-	if (claim != s->rule.own_claim && exchanges_rules(m, s)) {
+	if (claim != s->rule.own_claim) {
 		struct vector relocations;
 		find_relocations(m, &relocations);
 		m->has_blind_offers |= !knows_relocations(m);
@@ -190,7 +177,7 @@ static void resolve_difference(struct mesh *m, struct mesh_stream *s)
 		connection_end(
 			m, s, PEER_BYE_REFUSED,
 			"colocate is '%.48s' on node %u and '%.48s' on node %u; set the same "
-			"on all nodes (none with cluster mode or an older release)",
+			"on all nodes (none with cluster mode)",
 			colocate_current.value, own.node_id, s->rule.value, peer.node_id);
 }
 
@@ -217,10 +204,6 @@ bool rule_check(struct mesh *m, struct mesh_stream *s)
 	struct rule_exchange *x = &s->rule;
 	if (x->own_claim == PEER_CLAIM_NONE)
 		offer(m, s);
-	if (!exchanges_rules(m, s)) {
-		x->claim = PEER_CLAIM_FIXED;
-		strcpy(x->value, COLOCATE_NONE);
-	}
 	if (x->claim == PEER_CLAIM_NONE || m->rule_to_adopt[0] != '\0')
 		return false;
 	rule_note_peer(m, s, x->value);

@@ -81,8 +81,7 @@ static void put_poll(const struct mesh *m, struct worker_channel *channel)
 	struct buf *out = &channel->stream->out.buf;
 	const size_t begin = worker_message_begin(out, WORKER_POLL);
 	wire_put_u64(out, push_oldest_unsent(m, channel));
-	wire_put_u8(out, inbox_expects_stubs(m) * POLL_EXPECTS_STUBS |
-				 push_may_send_references(m) * POLL_TAKES_REFERENCES |
+	wire_put_u8(out, inbox_expects_stubs(m) * POLL_EXPECTS_STUBS | POLL_TAKES_REFERENCES |
 				 m->primary.is_on * POLL_HAS_ONE_WRITER);
 	wire_end_section(out, begin);
 }
@@ -298,8 +297,6 @@ static void on_vectors(struct mesh *m, struct worker_channel *channel, struct wi
 	channel->is_polling = false;
 	channel->is_marking &= channel->wants_poll;
 	channel->is_ready = channel->has_reported = true;
-	channel->knows_diffs = (membership & WORKER_KNOWS_DIFFS) != 0;
-	channel->knows_history = (membership & WORKER_KNOWS_HISTORY) != 0;
 	libraries_note_poll(m, channel);
 	if ((membership & MEMBERSHIP_VERSION_4) && m->members.protocol_max >= PEER_VERSION_4)
 		version_adopt(m, PEER_VERSION_4);

@@ -7,11 +7,6 @@ enum { LETTER_BITS = 6, VERSION_BITS = 10 };
 
 static const char letters[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 
-bool rdb_is_module_kind(uint8_t kind)
-{
-	return kind == RDB_MODULE_2;
-}
-
 void rdb_module_name(uint64_t id, struct buf *out)
 {
 	buf_clear(out);

@@ -387,7 +387,7 @@ __attribute__((constructor)) static void list_rows(void)
 {
 	memcpy(rows, all_shapes, sizeof(all_shapes));
 	row_count = sizeof(all_shapes) / sizeof(all_shapes[0]);
-	add_examples(ACL_MODULES);
+	add_examples(ACL_JSON | ACL_FILTERS);
 	core_row_count = row_count;
 	add_examples(0);
 }

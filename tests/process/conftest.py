@@ -42,20 +42,6 @@ def released():
     return build_release("last")
 
 
-@pytest.fixture(scope="session")
-def protocol_3():
-    """Where the programs of the release with peer protocol 3 are. It lacks placement rules, JSON, filters and search."""
-    if not harness.IS_LONG:
-        pytest.skip("builds a release before the last")
-    return build_release("protocol-3")
-
-
-@pytest.fixture(params=["released", "protocol_3"] if harness.IS_LONG else ["released"])
-def older(request):
-    """The programs of a release that can be a peer, and the placement rule of its new data."""
-    return request.getfixturevalue(request.param), "default" if request.param == "released" else "none"
-
-
 @pytest.fixture(scope="session", autouse=True)
 def no_aws_credentials():
     """Keeps the archiver from the keys and the role of whoever runs the tests."""
@@ -73,7 +59,7 @@ def pytest_configure(config):
 def pytest_itemcollected(item):
     if "fault_programs" in item.fixturenames:
         item.add_marker("fault")
-    elif {"released", "protocol_3", "older"} & set(item.fixturenames):
+    elif "released" in item.fixturenames:
         item.add_marker("upgrade")
 
 

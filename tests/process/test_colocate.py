@@ -13,7 +13,7 @@ from harness import await_event
 from support.archives import archived, await_archived, restore, stop_archived
 from support.colocation import fill, rule_of, used_shards
 from support.processes import restart
-from support.programs import link_programs, run
+from support.programs import run
 from support.wal import logged
 
 
@@ -202,25 +202,3 @@ def test_stored_files_open(make_cluster, tmp_path, source):
     node = make_cluster(**logged())
     names = [f"{prefix}{when}" for prefix in ("cart:7:", "low:", "a\x06b:", "other:") for when in ("saved", "logged")]
     assert rule_of(node) == "cart:{*}:* low:*=jobs {*}\\x06?:*" and node.client().mget(names) == names
-
-
-def test_a_release_without_rules_refuses_one_until_it_is_removed(make_cluster, protocol_3, tmp_path):
-    node = make_cluster(programs=link_programs(tmp_path / "programs", harness.BIN), **logged())
-    node.expect_errors("written by a newer release")
-    fill(node, "queue:")
-    before = contents(node.port)
-    link_programs(node.programs, protocol_3)
-    assert "colocate = none" in run("bulkheadctl", "--dir", node.directory, "upgrade", code=1)
-    assert node.stop() == 0
-    node.launch()
-    assert node.process.wait(60) == 78 and "written by a newer release" in node.log()
-
-    link_programs(node.programs, harness.BIN)
-    node.settings["colocate"] = "none"
-    node.start_again()
-    del node.settings["colocate"]
-    for programs in protocol_3, harness.BIN:
-        link_programs(node.programs, programs)
-        restart(node)
-        assert contents(node.port) == before
-    assert rule_of(node) == "none"

@@ -277,23 +277,6 @@ def test_a_replication_factor_is_turned_on_and_off(make_mesh):
     assert mesh.await_converged() == expected
 
 
-def test_data_of_a_release_without_rules_may_be_partial(make_mesh, protocol_3):
-    mesh = make_mesh([1, 1], programs=protocol_3, replication_factor=1, writers="any")
-    await_at_rest(mesh)
-    with connect(mesh[0]) as client:
-        for i in range(20):
-            client.rpush(f"queue:{i}", "job")
-    for node in mesh:
-        assert node.stop() == 0
-        node.programs = harness.BIN
-        node.settings["replication_factor"] = 0
-        assert_refused(node, PARTIAL, colocate="default")
-    await_complete(mesh.start())
-    for node in mesh:
-        restart(node, colocate="default")
-    assert [item.value for item in mesh.await_converged().values()] == [[b"job"]] * 20
-
-
 def test_a_first_factor_can_be_retried_after_a_failed_rewrite(make_mesh):
     a, b = mesh = make_mesh([1, 1], writers="any")
     await_formed(mesh)
@@ -432,14 +415,3 @@ def test_a_large_family_reaches_a_replaced_node(make_mesh, settings):
     await_adoption(node, starts=3)
     await_event("it has the keys", lambda: stored_keys(node) == 16000, every=0.05)
     assert rule_of(node) == "{a}:*" and len(used_shards(node)) == 1
-
-
-def test_an_empty_node_joins_a_cluster_of_a_release_without_rules(make_mesh, protocol_3):
-    old, new = mesh = make_mesh([2, 3], start=False)
-    old.programs = protocol_3
-    fill(old.start(), "queue:")
-    new.launch()
-    await_adoption(new)
-    fill(new, "bull:mail:")
-    assert len(mesh.await_converged()) == 2 * len(old.redis.keys("queue:*")) > 0
-    assert rule_of(new) == "none" and "malformed" not in old.log()

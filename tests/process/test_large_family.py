@@ -35,10 +35,9 @@ def test_large_writes_need_no_state_sync(make_mesh, consistency):
         await_event("the backlog shrinks", lambda: primary.redis.info("replication")["repl_backlog_size"] == 24 * MIB, every=0.2)
 
 
-def test_a_large_write_reaches_an_older_release(make_mesh, older):
-    programs, rule = older
-    new, old = mesh = make_mesh([4, 1], start=False, colocate=rule, peer_backlog_size="24mb", node_memory="1gb")
-    old.programs = programs
+def test_a_large_write_reaches_an_older_release(make_mesh, released):
+    new, old = mesh = make_mesh([4, 1], start=False, colocate="default", peer_backlog_size="24mb", node_memory="1gb")
+    old.programs = released
     del old.settings["colocate"]
     mesh.start()
     for size in 5 * MIB, 17 * MIB:

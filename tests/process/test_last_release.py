@@ -1,4 +1,4 @@
-"""Upgrades from the programs of the last release, and in the long run of the one before. scripts/build-release builds them."""
+"""Upgrades from the programs of the last release. scripts/build-release builds them."""
 import pytest
 import redis
 
@@ -38,29 +38,8 @@ def upgrade_member(mesh, node):
     node.await_catch_up()
 
 
-def test_filters_wait_for_the_last_member(make_mesh, make_cluster, protocol_3, tmp_path):
-    source = make_cluster().client(decode_responses=False)
-    source.execute_command("BF.ADD", "k", "a")
-    new, old = mesh = make_mesh([1, 1], start=False)
-    old.programs = link_programs(tmp_path / "programs", protocol_3)
-    mesh.start()
-    old.redis.set("from", "old")
-    await_event("the nodes replicate", lambda: new.redis.get("from"))
-    await_event("version 3 is in use", lambda: new.cluster_status()["protocol"] == 3, every=0.02)
-    for command in ("BF.ADD", "k", "a"), ("RESTORE", "k", 0, source.dump("k")):
-        with pytest.raises(redis.ResponseError, match="needs peer protocol version 4"):
-            new.redis.execute_command(*command)
-    assert "upgrade all members" in new.ctl("cluster", "config", "set", "hz", "11", check=False).stderr
-    assert "upgrade every member" in try_call(new, "FT.CREATE", "i", "SCHEMA", "t", "TAG")
-    upgrade_member(mesh, old)
-    await_event("the filter is accepted", lambda: try_call(new, "BF.ADD", "k", "a") == 1)
-    await_event("it arrives", lambda: try_call(old, "BF.EXISTS", "k", "a") == 1)
-    new.ctl("cluster", "config", "set", "hz", "11")
-    assert try_call(new, "FT.CREATE", "i", "SCHEMA", "t", "TAG") == "OK"
-
-
-def test_a_node_keeps_its_checkpoint_and_wal(make_cluster, older, tmp_path):
-    node = make_cluster(programs=link_programs(tmp_path / "programs", older[0]), appendonly="yes")
+def test_a_node_keeps_its_checkpoint_and_wal(make_cluster, released, tmp_path):
+    node = make_cluster(programs=link_programs(tmp_path / "programs", released), appendonly="yes")
     client = node.client()
 
     def write(name):
@@ -107,8 +86,8 @@ def test_the_way_back_is_an_export(make_cluster, released, tmp_path):
 
 
 @pytest.mark.parametrize("consistency", ["eventual", "causal"])
-def test_all_nodes_take_writes_throughout(make_mesh, older, tmp_path, consistency):
-    mesh = make_released(make_mesh, older[0], tmp_path, consistency=consistency)
+def test_all_nodes_take_writes_throughout(make_mesh, released, tmp_path, consistency):
+    mesh = make_released(make_mesh, released, tmp_path, consistency=consistency)
     with Workload(mesh) as load:
         for node in mesh:
             load.await_progress()
@@ -124,8 +103,8 @@ def test_all_nodes_take_writes_throughout(make_mesh, older, tmp_path, consistenc
 
 
 @pytest.mark.parametrize("settings", [{"writers": "primary"}, {"consistency": "strong"}], ids=["primary", "strong"])
-def test_old_and_new_nodes_follow_one_primary(make_mesh, older, tmp_path, settings):
-    mesh = make_released(make_mesh, older[0], tmp_path, **settings)
+def test_old_and_new_nodes_follow_one_primary(make_mesh, released, tmp_path, settings):
+    mesh = make_released(make_mesh, released, tmp_path, **settings)
     written = []
 
     def has_everything(node):

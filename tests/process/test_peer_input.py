@@ -13,7 +13,7 @@ from harness import await_event
 from support.health import await_cause
 
 HELLO, BYE, WELCOME, REPORT, BATCH = 1, 2, 3, 5, 6  # mesh/protocol.h
-CUT, CUT_ASK, HELLO_CAUSAL = 14, 15, 128
+CUT, CUT_ASK, RULE, HELLO_CAUSAL, HELLO_REQUIRED, CLAIM_FIXED = 14, 15, 45, 128, 0x1f117 << 39, 6
 UNAUTHENTICATED_MAX = 64
 
 
@@ -21,9 +21,15 @@ def message(kind, body=b""):
     return struct.pack("<IB", len(body) + 1, kind) + body
 
 
-def hello(node_id=9, version=4, ahead_ms=0, mode=0):
-    identity = struct.pack("<BQBQBB", node_id, 12345, 0, int(time.time() * 1000) + ahead_ms, 1, mode)
-    return message(HELLO, b"Bulkhead" + bytes([version]) + b"\x08bulkhead" + identity + bytes([0, 0, 0, node_id, 0]) + bytes(11))
+def varint(n):
+    return bytes([n]) if n < 128 else bytes([n & 127 | 128]) + varint(n >> 7)
+
+
+def hello(node_id=9, version=4, ahead_ms=0, mode=0, features=HELLO_REQUIRED):
+    """With the empty placement rule."""
+    identity = struct.pack("<BQ", node_id, 12345) + varint(features) + struct.pack("<QBB", int(time.time() * 1000) + ahead_ms, 1, mode)
+    return (message(HELLO, b"Bulkhead" + bytes([version]) + b"\x08bulkhead" + identity + bytes([0, 0, 0, node_id, 0]) + bytes(11))
+            + message(RULE, bytes([CLAIM_FIXED, 0, 0])))
 
 
 def join(node_id=9):
@@ -108,6 +114,7 @@ def test_bad_messages(certified):
     mesh, dial = certified
     cases = {"s ahead of node 1": hello(ahead_ms=3600_000),
              "unsupported peer protocol version 99": hello(version=99),
+             "upgrade that node to 0.4.0 first": hello(features=HELLO_REQUIRED & HELLO_REQUIRED - 1),
              "oversized message: 1000000 bytes": struct.pack("<I", 1000000),
              "oversized message: 4294967295 bytes": join(10) + b"\xff" * 4,
              "malformed message of type 200": join(11) + message(200),

@@ -74,9 +74,9 @@ def test_node_that_joins_has_the_libraries_before_its_slots(make_mesh):
     assert c.redis.fcall("f", 0) == 1
 
 
-def test_libraries_replicate_with_an_older_release(make_mesh, older):
+def test_libraries_replicate_with_an_older_release(make_mesh, released):
     old, new = mesh = make_mesh([1, 1], start=False)
-    old.programs, _ = older
+    old.programs = released
     new.settings["replicate_users"] = "yes"
     await_version_3(mesh.start())
     for loader, remover in (old, new), (new, old):

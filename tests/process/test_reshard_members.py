@@ -206,21 +206,18 @@ def test_members_that_hold_a_part_of_the_keys(make_mesh):
 
 
 @pytest.mark.parametrize("mode", harness.long_or_short(list(MODES), ["primary"]))
-def test_beside_members_of_an_older_release(make_mesh, older, mode):
-    programs, rule = older
-    mesh = make_mesh((2, 1), start=False, programs=programs, **MODES[mode])
+def test_beside_members_of_an_older_release(make_mesh, released, mode):
+    mesh = make_mesh((2, 1), start=False, programs=released, **MODES[mode])
     mesh[0].programs = harness.BIN
-    mesh[0].settings["colocate"] = rule
+    mesh[0].settings["colocate"] = "default"
     mesh.start()
     reshard_under_load(mesh, mode, lambda _: [(mesh[0], 3), (mesh[0], 1)])
 
 
-def test_a_strong_member_beside_an_older_release(make_mesh, older):
-    """Protocol 3 does not wait for a slow switch, which can therefore end in another primary."""
-    programs, rule = older
-    mesh = make_mesh((2, 1, 1), start=False, programs=programs, consistency="strong")
+def test_a_strong_member_beside_an_older_release(make_mesh, released):
+    mesh = make_mesh((2, 1, 1), start=False, programs=released, consistency="strong")
     mesh[0].programs = harness.BIN
-    mesh[0].settings["colocate"] = rule
+    mesh[0].settings["colocate"] = "default"
     mesh.start()
     for number, key in enumerate(KEYS):
         if number in (3, 6):

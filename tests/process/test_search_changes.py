@@ -543,10 +543,3 @@ def test_a_standalone_node_brings_its_indexes_and_their_protocol_version(make_me
     copy = await_index(pair.peer.start(), "h")
     pair.mesh.await_converged()
     assert copy.find() == {"d:1": {"n": "1"}}
-
-
-def test_indexes_wait_for_the_upgrade(make_mesh, protocol_3):
-    old, new = mesh = make_mesh([1, 1], start=False)
-    old.programs = protocol_3
-    mesh.start()
-    Client(new).refuses(HASHES, "peer protocol version 4")

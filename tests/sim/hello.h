@@ -11,18 +11,18 @@ struct hello {
 	uint64_t wall_ms;
 };
 
-/* Appends PEER_HELLO of an empty node with one shard, and PEER_WELCOME. */
+/* Appends PEER_HELLO of an empty node with one shard, the empty PEER_RULE, and PEER_WELCOME. */
 static inline void hello_put(struct buf *out, struct hello hello)
 {
-	static const uint8_t no_origins[4], active_member[3];
+	static const uint8_t no_origins[4], active_member[3], no_rule[3] = { PEER_CLAIM_FIXED };
 	size_t begin = peer_begin(out, PEER_HELLO);
 	wire_put_u64(out, PEER_MAGIC);
 	wire_put_varint(out, hello.version);
 	wire_put_varint(out, strlen(hello.cluster_name));
 	buf_append_str(out, hello.cluster_name);
 	wire_put_varint(out, hello.node_id);
-	wire_put_u64(out, 2);                   /* instance */
-	wire_put_varint(out, PEER_HELLO_LANES); /* recoveries */
+	wire_put_u64(out, 2);                      /* instance */
+	wire_put_varint(out, PEER_HELLO_REQUIRED); /* recoveries */
 	wire_put_u64(out, hello.wall_ms);
 	wire_put_u8(out, 1);
 	wire_put_u8(out, 0); /* replication factor */
@@ -30,6 +30,9 @@ static inline void hello_put(struct buf *out, struct hello hello)
 	buf_append(out, active_member, sizeof(active_member));
 	if (hello.version >= PEER_VERSION_3)
 		wire_put_u64(out, 0); /* cluster id */
+	wire_end_section(out, begin);
+	begin = peer_begin(out, PEER_RULE);
+	buf_append(out, no_rule, sizeof(no_rule));
 	wire_end_section(out, begin);
 	wire_end_section(out, peer_begin(out, PEER_WELCOME));
 }

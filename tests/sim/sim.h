@@ -88,7 +88,7 @@ struct node {
 	bool lists_all_by_name; /* and the name "*", which has the addresses of all nodes */
 	bool has_partial_list;  /* now or earlier */
 	bool fsyncs_always, merge_data;
-	unsigned protocol_max; /* not 0: it runs an older release */
+	unsigned protocol_max; /* not 0: it keeps the cluster at that version */
 	_Atomic uint64_t escrow_key_bound;
 	uint64_t backlog_bytes;
 	uint64_t memory_bytes; /* node-memory; 0: no limit */

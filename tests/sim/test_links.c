@@ -206,8 +206,6 @@ static void run_seed(uint64_t seed)
 	sim.favorite = 1 + below(EFFECT_MEMBERSHIP - 1);
 	sim.latency_us = 100ull << below(8);
 	sim.fragments = one_in(4);
-	if (seed % 3 == 0) /* a rolling upgrade */
-		sim.node[below(sim.nodes)].protocol_max = PEER_VERSION_3;
 	start();
 	sim.bytes_per_s = (uint64_t)MBIT << below(3);
 	for (unsigned burst = 0; burst < BURSTS; burst++) {

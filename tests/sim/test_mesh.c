@@ -195,20 +195,6 @@ START_TEST(test_mesh_a_waiting_client_sits_out_no_timer)
 }
 END_TEST
 
-START_TEST(test_mesh_an_older_release_is_always_acknowledged_at_once)
-{
-	sim_init(1, 3);
-	a->protocol_max = PEER_VERSION_3; /* without the flags of PEER_HELLO */
-	start();
-	for (unsigned i = 0; i < 20; i++) {
-		(void)workload_increment(&sim.node[i % 2], FIRST_TAG);
-		sim_run(4 * MS);
-		ck_assert_int_eq(__builtin_popcount(sim.write[i].acked), 2);
-	}
-	sim_heal_and_finish();
-}
-END_TEST
-
 START_TEST(test_mesh_watermarks_follow_the_clock_without_peers)
 {
 	sim_init(1, 1);
@@ -756,7 +742,6 @@ int main(void)
 		TEST_SLOW(test_mesh_a_lone_write_wakes_a_peer_once),
 		TEST_SLOW(test_mesh_a_late_wait_gets_its_acknowledgements_at_once),
 		TEST_SLOW(test_mesh_a_waiting_client_sits_out_no_timer),
-		TEST_SLOW(test_mesh_an_older_release_is_always_acknowledged_at_once),
 		TEST_SLOW(test_mesh_watermarks_follow_the_clock_without_peers),
 		TEST_SLOW(test_mesh_peer_lists_may_differ_and_change),
 		TEST_SLOW(test_mesh_cross_shard_parts_leave_together),

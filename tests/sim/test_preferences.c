@@ -249,21 +249,6 @@ START_TEST(test_a_barred_node_leads_only_partitions_that_no_other_holds)
 }
 END_TEST
 
-START_TEST(test_an_older_release_does_not_wait_for_a_barred_node)
-{
-	for (mode = PRIMARY; mode <= STRONG; mode++) {
-		prepare(1, 3);
-		c->protocol_max = PEER_VERSION_3;
-		set_priority(a, 7);
-		set_priority(b, 0);
-		launch();
-		disk_power_off(a, LOSE_TAIL, 60 * SECOND);
-		ck_assert_uint_eq(write_for(4 * SECOND), 1u << c->index);
-		finish();
-	}
-}
-END_TEST
-
 /* ---- down-after-milliseconds ---- */
 
 static uint64_t time_failover_ms(void)
@@ -562,7 +547,6 @@ int main(void)
 		TEST_SLOW(test_only_an_operator_promotes_a_barred_node),
 		TEST_SLOW(test_a_cluster_of_barred_nodes_gets_a_first_primary),
 		TEST_SLOW(test_a_barred_node_leads_only_partitions_that_no_other_holds),
-		TEST_SLOW(test_an_older_release_does_not_wait_for_a_barred_node),
 		TEST_SLOW(test_the_more_patient_replica_sets_the_time),
 		TEST_SLOW(test_a_shorter_outage_changes_no_primary),
 		TEST_SLOW(test_a_lower_time_ends_an_outage),

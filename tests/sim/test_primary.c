@@ -794,21 +794,6 @@ static void found_with_two_settings(void)
 	finish(0);
 }
 
-static void wait_for_an_upgrade(void)
-{
-	sim_init(1, 3);
-	primary_enable(true);
-	c->protocol_max = PEER_VERSION_OLDEST;
-	sim_start();
-	sim_run(4 * SECOND);
-	ck_assert(primary_accepts(a, 0) && primary_accepts(b, 0));
-	ck_assert_ptr_nonnull(strstr(node_status(a)->primary.dissent, "upgraded"));
-	c->protocol_max = 0;
-	node_kill_gossip(c, 0);
-	sim_run(4 * SECOND);
-	finish(0);
-}
-
 /* A node that was alone, and so its own primary, has a higher id than the cluster's. */
 static void join_after_running_alone(void)
 {
@@ -853,7 +838,6 @@ static void (*const cases[])(void) = {
 	forget_a_handover,
 	change_the_mode,
 	found_with_two_settings,
-	wait_for_an_upgrade,
 	join_after_running_alone,
 	outrun_a_slow_disk,
 	hand_over_beside_a_frozen_member,

@@ -37,7 +37,7 @@ static void start(void)
 static void report(unsigned shard)
 {
 	struct worker_channel *channel = &m->channel[shard];
-	channel->is_ready = channel->has_reported = channel->knows_history = true;
+	channel->is_ready = channel->has_reported = true;
 	channel->polled_us = m->now.mono_us;
 }
 
@@ -58,7 +58,7 @@ static void finish(void)
 		(void)answers();
 	}
 	ck_assert(answers());
-	fifo_free(&stream.out);
+	fifo_free(&replica.lanes.queue);
 	group_free(m);
 	mem_free(m);
 }

@@ -139,18 +139,6 @@ START_TEST(test_a_write_costs_little_in_a_large_filter)
 }
 END_TEST
 
-START_TEST(test_version_3_refuses_filters)
-{
-	net_protocol = PEER_VERSION_3;
-	net_open(&net, 2);
-	net_protocol = PEER_VERSION;
-	script_run(&net, "0 BF.ADD k a ~ needs peer protocol version 4; 0 EXISTS k = 0", false);
-	net_set_protocol(&net, 0, PEER_VERSION_4);
-	script_run(&net, "0 BF.ADD k a = 1", false);
-	net_close(&net);
-}
-END_TEST
-
 int main(void)
 {
 	const struct test_entry tests[] = {
@@ -158,7 +146,6 @@ int main(void)
 		TEST_SLOW(test_random_histories),
 		TEST_SLOW(test_restarts_leave_no_shares_behind),
 		TEST_SLOW(test_a_write_costs_little_in_a_large_filter),
-		TEST_SLOW(test_version_3_refuses_filters),
 	};
 	return RUN_TESTS("replica/filter", tests);
 }

@@ -8,10 +8,7 @@
 
 struct settings;
 
-enum {
-	ACL_FILTERS = ACL_BLOOM | ACL_CUCKOO | ACL_CMS | ACL_TOPK,
-	ACL_MODULES = ACL_JSON | ACL_FILTERS,
-};
+enum { ACL_FILTERS = ACL_BLOOM | ACL_CUCKOO | ACL_CMS | ACL_TOPK };
 
 /* Returns the name of the command's module, or NULL. */
 const char *modules_name_of(const struct command *cmd);

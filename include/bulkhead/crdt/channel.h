@@ -122,8 +122,8 @@ enum worker_message {
 	/* The answer: that node id, the next position, and the accesses of the keys in between. */
 	WORKER_ACCESSES_COPY,
 
-	/* To the worker, for each other member: node id varint, its newest version u8 (0:
-	 * unknown), is_away u8, and the partitions that it may hold as 4 u64. */
+	/* To the worker, for each other member: node id varint, is_away u8, and the partitions that
+	 * it may hold as 4 u64. */
 	WORKER_MEMBERS,
 
 	/* Like WORKER_COPY_STEP, for an audit. Adopts a copy that is ready and has no write that
@@ -186,7 +186,7 @@ enum worker_message {
 
 enum poll_flag {
 	POLL_EXPECTS_STUBS = 1,    /* otherwise the pieces so far are of no more use */
-	POLL_TAKES_REFERENCES = 2, /* every connected peer does */
+	POLL_TAKES_REFERENCES = 2, /* always; a worker makes none before its first poll */
 	POLL_HAS_ONE_WRITER = 4,   /* per partition */
 };
 

@@ -36,9 +36,9 @@
 
 /* Longest delta, which must fit the backlog's address space. */
 #define DELTA_BYTES_MAX (896ull << 20)
-/* Longest delta that is sent whole to a peer that knows no pieces. */
+/* A batch takes no further delta of a transaction once it is this long. */
 #define WHOLE_DELTA_BYTES_MAX (64ull << 20)
-/* Longest delta or published message that peers of every release accept. */
+/* Longest published message that is sent to peers. */
 #define PORTABLE_ITEM_BYTES_MAX (16ull << 20)
 /* A write whose stamp is further ahead of the local clock waits. */
 enum { CLOCK_SKEW_MAX_MS = 500 };

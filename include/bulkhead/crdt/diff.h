@@ -20,9 +20,6 @@
 #define DIFF_ANSWER_BYTES_MAX (2688ull << 20)
 enum { DIFF_HEAD_BYTES_MAX = 64 };
 
-/* Added to the membership in WORKER_VECTORS by a worker that knows these messages. */
-enum { WORKER_KNOWS_DIFFS = 128 };
-
 /* In place of may_spool in WORKER_DIFF_BEGIN: the diff is an earlier copy of the worker's own, and
  * begins in DIFF_COPYING (ADR 215). */
 enum { DIFF_OF_BASE = 2 };

@@ -18,10 +18,6 @@
 
 #include "bulkhead/crdt/delta.h"
 
-/* Added to the membership in WORKER_VECTORS by a worker that knows the messages about this, and
- * takes WORKER_ROUND in every mode. */
-enum { WORKER_KNOWS_HISTORY = 64 };
-
 /* A cluster that has a member with this id marks no terms. */
 enum { TERM_NODE_ID = 4077 };
 /* Set in a term that was marked only after its primary had written. */
@@ -86,7 +82,7 @@ enum unsent_extent {
 	UNSENT_FLUSH,   /* one is a flush, which is never applied */
 	UNSENT_UNASKED, /* no list: an ASKED_IF_LATE partition is late, so the case begins again */
 	UNSENT_PENDING, /* the worker's answer while it opens its files: ask again */
-	UNSENT_TRUSTED, /* an earlier release cannot list them; they merge as concurrent writes */
+	UNSENT_TRUSTED, /* the driver cannot save them; they merge as concurrent writes */
 };
 
 /* A *stray* is a key that a late state changes although no listed write explains that. The

@@ -1,8 +1,9 @@
 /* The messages between peers; docs/internals/PEER-PROTOCOL.md says how they are used.
  *
  * A message is a section (crdt/wire.h) that starts with its type, one byte. PEER_BYE and the
- * first two fields of PEER_HELLO are the same in every version. A message that version 2 lacks may
- * be sent only where membership/version.h allows it.
+ * first two fields of PEER_HELLO are the same in every version. Every peer reads the messages of
+ * version 4, but some features begin only once the cluster uses their version
+ * (membership/version.h).
  */
 #ifndef BULKHEAD_MESH_PROTOCOL_H
 #define BULKHEAD_MESH_PROTOCOL_H
@@ -13,29 +14,11 @@
 #define PEER_MAGIC 0x646165686b6c7542ull /* "Bulkhead" */
 /* The sender's recovery count starts at (its newest version - PEER_VERSION_OLDEST) << this. */
 enum { PEER_HELLO_VERSION_SHIFT = 56 };
-/* Added to that count if the sender knows PEER_FRAGMENT and credit. A link uses them if both ends
- * do, whatever the cluster's version. */
-#define PEER_HELLO_LANES (1ull << (PEER_HELLO_VERSION_SHIFT - 1))
-/* Likewise for PEER_ACK_PACE. */
-#define PEER_HELLO_ACK_PACE (PEER_HELLO_LANES >> 1)
-/* Likewise if it knows placement rules. If both ends do, they send PEER_RULE. */
-#define PEER_HELLO_RULE (PEER_HELLO_LANES >> 2)
-/* Likewise if it accepts deltas beyond PORTABLE_ITEM_BYTES_MAX. */
-#define PEER_HELLO_LARGE_DELTAS (PEER_HELLO_LANES >> 3)
-/* Likewise if it accepts deltas in pieces, and with references (crdt/delta.h). */
-#define PEER_HELLO_DELTA_PIECES (PEER_HELLO_LANES >> 4)
-/* Likewise if it answers PEER_DIFF_QUERY. */
-#define PEER_HELLO_DIFFS (PEER_HELLO_LANES >> 8)
-/* Likewise if it answers PEER_UNSENT_ASK. */
-#define PEER_HELLO_UNSENT (PEER_HELLO_LANES >> 12)
+/* Added to that count: the features that every peer must have. Release 0.4.0 is the first to set
+ * all these bits, and uses a feature only if its peer sets the bit too. */
+#define PEER_HELLO_REQUIRED (0x1f117ull << 39)
 /* Likewise if its answers to PEER_DIFF_QUERY report the keys that lose their last element. */
-#define PEER_HELLO_REMOVALS (PEER_HELLO_LANES >> 13)
-/* Likewise if it answers PEER_PARTS_ASK, and takes every enum peer_item. */
-#define PEER_HELLO_PARTS (PEER_HELLO_LANES >> 14)
-/* Likewise if it pads PEER_ACK_PACE. */
-#define PEER_HELLO_PADDING (PEER_HELLO_LANES >> 15)
-/* Likewise if it accepts deltas that forward a merge (crdt/delta.h). */
-#define PEER_HELLO_FORWARDS (PEER_HELLO_LANES >> 16)
+#define PEER_HELLO_REMOVALS (1ull << 42)
 
 /* Longest message before and after the handshake. */
 #define PEER_HANDSHAKE_MAX (32ull << 10)
@@ -56,7 +39,7 @@ enum peer_type {
 	PEER_ORIGINS,
 	/* wall_ms u64, enum refusal u8. Per shard: is_stalled u8, clock_ms u64, pushed_ms u64,
 	 * membership hash u64. Then partition u8 and vector for each partition that changed.
-	 * is_stalled is 2 while the shard is loading; earlier releases read that as 1. */
+	 * is_stalled is 2 while the shard is loading. */
 	PEER_REPORT,
 	/* Repeated: enum peer_item u8, byte string. */
 	PEER_BATCH,
@@ -126,7 +109,7 @@ enum peer_type {
 	 * does not know the partition's history either. */
 	PEER_ACCESSES_COPY,
 	/* Version 3. How many bytes the sender has read from this connection, as a varint; then a
-	 * u8 that is 1 if its workers are what holds it up. With lanes, its credit as a varint: a
+	 * u8 that is 1 if its workers are what holds it up. Then its credit as a varint: a
 	 * message that is not urgent may begin within so many further bytes. */
 	PEER_RECEIVED,
 	/* Version 3 (crdt/copy.h). Partition u8, attempt varint, id u64, offset varint, needs_copy
@@ -151,12 +134,12 @@ enum peer_type {
 	 * PEER_HEARTBEAT for which it grants a lease, or 0. */
 	PEER_ACCEPTED,
 
-	/* With lanes. is_last u8, then the next bytes of a message, from its type on. Only urgent
+	/* is_last u8, then the next bytes of a message, from its type on. Only urgent
 	 * messages come in between: PEER_LEASE, PEER_RECEIVED, PEER_HEARTBEAT, PEER_ACCEPTED and
 	 * PEER_BYE. */
 	PEER_FRAGMENT,
-	/* is_lazy u8: whether PEER_ACK may wait for the next tick. On a new link it may not. With
-	 * PEER_HELLO_PADDING, MESH_BATCH_BYTES of zeros follow a 0. */
+	/* is_lazy u8: whether PEER_ACK may wait for the next tick. On a new link it may not.
+	 * MESH_BATCH_BYTES of zeros follow a 0. */
 	PEER_ACK_PACE,
 	/* Between PEER_HELLO and PEER_WELCOME. enum peer_claim u8, the text of the sender's
 	 * placement rule as a byte string, and a vector of its relocations (crdt/relocate.h). */
@@ -181,20 +164,19 @@ enum peer_type {
 	PEER_BARRIER,
 	/* Version 4. A varint that names the question, and is not 0. */
 	PEER_DEFINITIONS_ASK,
-	/* Version 4. That number, once the sender has every library and user that was offered.
-	 * Release 0.3 does not wait for the users, and drops the question after a second. */
+	/* Version 4. That number, once the sender has every library and user that was offered. */
 	PEER_DEFINITIONS_HELD,
-	/* With PEER_HELLO_DIFFS: a query of crdt/diff.h, and its answer. */
+	/* A query of crdt/diff.h, and its answer. */
 	PEER_DIFF_QUERY = 80,
 	PEER_DIFF_ANSWER,
-	/* With PEER_HELLO_UNSENT (crdt/history.h). A number varint; the bytes of commands that the
+	/* See crdt/history.h. A number varint; the bytes of commands that the
 	 * sender has room for, varint; the order and sequence varint from which on writes get their
 	 * commands; then partition u8, enum unsent_question u8 and vector for each that the
 	 * sender holds. */
 	PEER_UNSENT_ASK = 96,
 	/* That number, enum unsent_extent u8, and the unsent writes to the asked partitions. */
 	PEER_UNSENT,
-	/* With PEER_HELLO_PARTS (src/mesh/state/whole.h). No fields; one at a time. */
+	/* See src/mesh/state/whole.h. No fields; one at a time. */
 	PEER_PARTS_ASK,
 	/* Flags u8; then partition u8 and vector for each whose parts have changed. */
 	PEER_PARTS,

@@ -31,9 +31,6 @@ static inline bool rdb_version_is_known(uint64_t version)
  * NULL. */
 const char *rdb_unsupported_type(uint8_t kind, uint64_t version);
 
-/* Returns true if a value of a module follows this first byte. */
-bool rdb_is_module_kind(uint8_t kind);
-
 /* Appends the value of the key. */
 void rdb_value_write(struct buf *out, const struct entry *e);
 

@@ -218,8 +218,6 @@ struct write_recorder {
 	 * has consumed it, or it was delivered before a late entry moved that id back. */
 	bool (*was_delivered)(struct shard *sh, unsigned db, const struct key *k, const void *group,
 			      uint32_t group_len, struct stream_id id);
-	/* Returns false while a member may not know the types after the core types. */
-	bool (*allows_later_types)(const struct shard *sh);
 	/* Does the transfer and returns the new entry, if peers can repeat it with their own copy
 	 * of the value. Otherwise returns NULL, and may have removed and cleared `overwritten`. */
 	struct entry *(*transfer)(struct shard *sh, struct value_transfer *t);

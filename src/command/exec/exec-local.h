@@ -83,8 +83,6 @@ void exec_walk_end(struct exec *x);
 /* True if `e` is NULL or of the type; else answers WRONGTYPE. */
 bool exec_is_type(struct exec *x, const struct entry *e, enum value_type type);
 bool exec_is_string(struct exec *x, const struct entry *e);
-/* Returns true if every member of the cluster knows the types of modules; else answers why not. */
-bool exec_may_use_modules(struct exec *x);
 /* Is there memory for a collection's `elements` more elements of `bytes` bytes in all, beyond what
  * the request itself brought? If not, aborts the command with the error. */
 bool exec_may_store(struct exec *x, uint64_t bytes, uint64_t elements);

@@ -423,16 +423,6 @@ bool exec_is_string(struct exec *x, const struct entry *e)
 	return exec_is_type(x, e, TYPE_STRING);
 }
 
-bool exec_may_use_modules(struct exec *x)
-{
-	const struct write_recorder *recorder = x->sh->recording.recorder;
-	if (recorder == NULL || recorder->allows_later_types(x->sh))
-		return true;
-	exec_error(x, "ERR this data type needs peer protocol version 4: upgrade every member of "
-		      "the cluster, or forget those that are gone");
-	return false;
-}
-
 bool exec_may_store(struct exec *x, uint64_t bytes, uint64_t elements)
 {
 	const uint64_t each = ELEMENT_OVERHEAD_MAX;

@@ -4,7 +4,6 @@
 #include "exec/handlers.h"
 
 #include "bulkhead/base/panic.h"
-#include "bulkhead/command/modules.h"
 #include "bulkhead/store/intent.h"
 #include "exec/exec-local.h"
 #include "exec/intents.h"
@@ -31,23 +30,18 @@ static command_fn handlers[COMMAND__COUNT] = {
 };
 /* clang-format on */
 
-static void run_with_extras(struct exec *x)
+static void run_with_intent(struct exec *x)
 {
-	const command_fn declare_intent = intent_declarers[x->cmd->id];
-	if ((x->cmd->acl & ACL_MODULES) && !exec_may_use_modules(x))
-		return;
 	handlers[x->cmd->id](x);
-	if (declare_intent != NULL && intent_is_wanted(x->sh) && !x->is_error && !x->is_aborted)
-		declare_intent(x);
+	if (intent_is_wanted(x->sh) && !x->is_error && !x->is_aborted)
+		intent_declarers[x->cmd->id](x);
 }
 
 command_fn command_handler(uint16_t id)
 {
 	if (id >= COMMAND__COUNT || handlers[id] == NULL)
 		return NULL;
-	return (command_table[id].acl & ACL_MODULES) || intent_declarers[id] != NULL
-		       ? run_with_extras
-		       : handlers[id];
+	return intent_declarers[id] != NULL ? run_with_intent : handlers[id];
 }
 
 void command_set_handler(uint16_t id, command_fn fn)

@@ -113,7 +113,7 @@ static bool has_supported_type(struct exec *x, const uint8_t *p, uint64_t n)
 		rdb_unsupported_type(p[0], get_le(p + n - FOOTER_BYTES, FOOTER_VERSION_BYTES));
 	if (type)
 		exec_errorf(x, "ERR Bad data format: the type %s is not supported", type);
-	return !type && (!rdb_is_module_kind(p[0]) || exec_may_use_modules(x));
+	return !type;
 }
 
 static void mark_use(struct exec *x, const struct restore *r, struct entry *e)

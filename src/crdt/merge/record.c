@@ -298,35 +298,6 @@ static void appended(struct shard *sh, unsigned db, const struct key *k, uint64_
 	marks_put_patch(replica_of(sh), db, k, 8 * offset, 0);
 }
 
-static bool has_had_peers(const struct replica *r)
-{
-	for (unsigned p = r->first; p < r->end; p++) {
-		const struct vector *v = replicated_vector(r->sh, p);
-		for (uint64_t i = 0; i < v->count; i++) {
-			if (stamp_node(v->span[i].last) != r->config.node_id)
-				return true;
-		}
-	}
-	return replicated_uses_version_3(r->sh);
-}
-
-/* A node without peers never raises its version, and a new cluster takes a moment to. Neither has
- * to wait: the first such write raises it (ADR 73). */
-static bool allows_later_types(const struct shard *sh)
-{
-	if (replicated_membership(sh) & MEMBERSHIP_VERSION_4)
-		return true;
-	const struct replica *r = replica_of(sh);
-	bool are_all_known = r->retention.knows_members;
-	for (unsigned i = 0; i < r->retention.members; i++) {
-		const unsigned version = r->retention.member[i].protocol_max;
-		if (version != 0 && version < PEER_VERSION_4)
-			return false;
-		are_all_known &= version != 0;
-	}
-	return are_all_known || !has_had_peers(r);
-}
-
 /* ---- deltas ---- */
 
 struct tagged {
@@ -539,11 +510,11 @@ void record_mark(struct replica *r)
 
 void record_attach(struct replica *r)
 {
-	r->recorder = (struct write_recorder){
-		before,   created,          accessed,           subscribed, published,
-		prepare,  was_delivered,    allows_later_types, transfer,   wants_intents,
-		intended, replaces_nothing, ends_request,       appended
-	};
+	r->recorder =
+		(struct write_recorder){ before,        created,  accessed,         subscribed,
+					 published,     prepare,  was_delivered,    transfer,
+					 wants_intents, intended, replaces_nothing, ends_request,
+					 appended };
 	r->sh->recording.recorder = &r->recorder;
 	r->sh->recording.intent.use = STRING_PLAIN;
 	r->sh->recording.is_strong = r->config.is_strong;

@@ -126,7 +126,6 @@ void retention_on_members(struct replica *r, struct wire *in)
 	for (t->members = 0; in->left > 0 && wire_require(in, t->members < VECTOR_SPANS_MAX);) {
 		struct known_member *member = &t->member[t->members++];
 		member->node_id = (unsigned)wire_varint(in);
-		member->protocol_max = wire_u8(in);
 		member->is_away = wire_u8(in) != 0;
 		for (unsigned i = 0; i < BH_PARTITIONS / 64; i++)
 			member->holds[i] = wire_u64(in);

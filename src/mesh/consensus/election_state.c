@@ -11,7 +11,6 @@
 #include "bulkhead/store/tx.h"
 #include "consensus/source.h"
 #include "consensus/vote_state.h"
-#include "membership/version.h"
 #include "state/lookup.h"
 #include "sync/causal/log.h"
 
@@ -174,7 +173,7 @@ static void begin_leading(struct mesh *m, struct peer_link *l)
 void election_state_send(struct mesh *m, struct peer_link *l)
 {
 	const struct consensus *c = m->consensus;
-	if (l->consensus.version == c->version || !version_is_spoken(m, l, PEER_VERSION_3))
+	if (l->consensus.version == c->version)
 		return;
 	/* Peers would take an empty cut or vote state for the real one. */
 	if (!c->log.is_known || !c->has_saved)

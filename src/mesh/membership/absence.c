@@ -35,7 +35,6 @@ static void put_member(const struct mesh *m, unsigned index, struct buf *out)
 	const struct peer_link *l = peer != NULL ? peer->link : NULL;
 	bool is_known = m->ownership.factor != 0 && l != NULL && l->ownership.has_arrived;
 	wire_put_varint(out, m->members.table.row[index].node_id);
-	wire_put_u8(out, peer != NULL ? peer->protocol_max : 0);
 	wire_put_u8(out, peer != NULL && is_away(m, peer) && reach_relay(m, peer) == NULL);
 	for (unsigned i = 0; i < PARTSET_WORDS; i++)
 		wire_put_u64(out, is_known ? l->ownership.wants.word[i] : UINT64_MAX);

@@ -24,7 +24,12 @@ static void refuse_outdated(struct mesh *m, struct mesh_stream *s)
 
 bool version_check(struct mesh *m, struct mesh_stream *s)
 {
-	if (s->protocol_max < m->members.table.protocol)
+	if ((s->remote.recoveries & PEER_HELLO_REQUIRED) != PEER_HELLO_REQUIRED)
+		connection_end(m, s, PEER_BYE_REFUSED,
+			       "node %u runs a release that is too old to be a peer of node %u; "
+			       "upgrade that node to 0.4.0 first",
+			       s->remote.node_id, m->self.node_id);
+	else if (s->protocol_max < m->members.table.protocol)
 		refuse_outdated(m, s);
 	/* A newcomer must not lock members out. */
 	for (unsigned i = 0; i < m->links && members_peer(m, s->remote.node_id) == NULL; i++) {

@@ -10,13 +10,6 @@ static inline bool version_is_in_use(const struct mesh *m, unsigned version)
 	return m->members.saved_protocol >= version;
 }
 
-/* Returns true if the peer understands the messages of that version, in use or not. */
-static inline bool version_is_spoken(const struct mesh *m, const struct peer_link *l,
-				     unsigned version)
-{
-	return m->members.protocol_max >= version && l->stream->protocol_max >= version;
-}
-
 /* Returns false, and ends the connection, if the two nodes have no version to share. */
 bool version_check(struct mesh *m, struct mesh_stream *s);
 /* A member says that the cluster uses that version. */

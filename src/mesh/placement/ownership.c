@@ -17,7 +17,6 @@
 
 #include "membership/members.h"
 #include "membership/reach.h"
-#include "membership/version.h"
 #include "placement/load.h"
 #include "placement/placement.h"
 #include "placement/release.h"
@@ -123,8 +122,7 @@ static void announce(const struct mesh *m, struct peer_link *l)
 {
 	const struct ownership *h = &m->ownership;
 	struct buf *out = link_out(l);
-	if (version_is_spoken(m, l, 3))
-		announce_hostname(m, l);
+	announce_hostname(m, l);
 	size_t begin = peer_begin(out, PEER_OWNERSHIP);
 	partset_put(out, &h->wants);
 	partset_put(out, &h->serves);

@@ -7,7 +7,6 @@
 #include "primary/announce.h"
 
 #include "bulkhead/base/hash.h"
-#include "membership/version.h"
 #include "primary/handover.h"
 #include "primary/leaders.h"
 #include "primary/mode.h"
@@ -17,10 +16,10 @@
 #include "util/events.h"
 
 enum { HAS_PRIMARY = 1, IS_CLUSTER = 2, HAS_RESIGNED = 4, IS_RESTARTING = 8 };
-enum { IS_BARRED = 16, IS_HIDDEN = 32, HAS_PRIORITY = 64 }; /* version 3 ignores the first two */
-enum { IS_RESHARDING = 128 };                               /* and this one */
-enum { IS_AUTHOR = 128 };                                   /* added to a record's reason */
-enum { REELECTION_US = 3500 * 1000 };                       /* more than any election timeout */
+enum { IS_BARRED = 16, IS_HIDDEN = 32, HAS_PRIORITY = 64 };
+enum { IS_RESHARDING = 128 };         /* and this one */
+enum { IS_AUTHOR = 128 };             /* added to a record's reason */
+enum { REELECTION_US = 3500 * 1000 }; /* more than any election timeout */
 
 static void put_stance(struct buf *out, const struct stance *s)
 {
@@ -108,8 +107,6 @@ static void send_announcement(struct mesh *m, struct peer_link *l)
 void announce_send(struct mesh *m, struct peer_link *l, bool is_due)
 {
 	const struct primary *pr = &m->primary;
-	if (!version_is_spoken(m, l, PRIMARY_PROTOCOL))
-		return;
 	if (l->primary.version != pr->version && link_has_room(l, OUTPUT_BYTES_MAX))
 		send_announcement(m, l);
 	/* An echo counts for the peer's quorum, so the peer must know of any rival first. */

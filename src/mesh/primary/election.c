@@ -182,9 +182,6 @@ static struct partset find_ready(const struct mesh *m)
 		return none;
 	if (election_lacks_parts(m) || election_member_in_other_mode(m) != 0)
 		return none;
-	/* That peer would wait for this node to take over. */
-	if (priority_is_misread(m))
-		return none;
 	/* A transfer target still has to win the election. */
 	if (m->consensus != NULL && !pr->is_eligible)
 		return none;

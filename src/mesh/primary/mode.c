@@ -64,9 +64,6 @@ void mode_tick(struct mesh *m)
 	bool is_unanimous = m->primary.stance.writers == other_mode(m), has_all = true;
 	for (unsigned i = 0; i < m->links; i++) {
 		const struct peer_link *l = m->link[i];
-		/* An older release always takes writes, so its cluster has no primaries. */
-		if (!version_is_spoken(m, l, PRIMARY_PROTOCOL))
-			mode_merge(m, (struct writers_mode){ .version = 1 });
 		has_all &= l->primary.has_arrived;
 		is_unanimous &= l->primary.stance.writers == other_mode(m);
 	}

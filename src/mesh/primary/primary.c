@@ -9,7 +9,6 @@
 #include "bulkhead/base/panic.h"
 #include "membership/members.h"
 #include "membership/reach.h"
-#include "membership/version.h"
 #include "placement/routes.h"
 #include "primary/announce.h"
 #include "primary/election.h"
@@ -232,11 +231,9 @@ static void describe_dissent(const struct mesh *m, char text[MESH_ERROR_SIZE])
 	if (node_id == 0)
 		return;
 	snprintf(text, MESH_ERROR_SIZE,
-		 "node %u has writers = %s, but the cluster keeps %s until every member is %s",
-		 node_id, is_on ? "any" : "primary", is_on ? "primary" : "any",
-		 version_is_in_use(m, PRIMARY_PROTOCOL)
-			 ? "connected and has that setting"
-			 : "upgraded, connected and has that setting");
+		 "node %u has writers = %s, but the cluster keeps %s until every member is "
+		 "connected and has that setting",
+		 node_id, is_on ? "any" : "primary", is_on ? "primary" : "any");
 }
 
 /* A primary that has lost its data cannot get it from a stuck node. */

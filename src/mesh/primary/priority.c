@@ -93,12 +93,3 @@ bool priority_bars_all_heard(const struct mesh *m, unsigned p)
 	}
 	return has_owner;
 }
-
-bool priority_is_misread(const struct mesh *m)
-{
-	for (unsigned i = 0; i < m->links && m->primary.preferences.is_barred; i++) {
-		if (!version_is_spoken(m, m->link[i], PEER_VERSION_4))
-			return true;
-	}
-	return false;
-}

@@ -18,7 +18,5 @@ bool priority_has_candidate(const struct mesh *m, unsigned p);
 bool priority_bars(const struct mesh *m, unsigned p, unsigned node_id);
 /* Returns true if that holds for all that could lead it, of this node and those that it hears. */
 bool priority_bars_all_heard(const struct mesh *m, unsigned p);
-/* Returns true if a peer of an older release cannot tell that this node is barred. */
-bool priority_is_misread(const struct mesh *m);
 
 #endif

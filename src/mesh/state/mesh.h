@@ -237,7 +237,6 @@ struct link_ack {
 };
 
 struct link_flow {
-	bool is_on;
 	bool withholds_credit;           /* in its last confirmation */
 	uint64_t busy_us;                /* when the peer last said that its workers hold it up */
 	uint64_t reported, confirmed;    /* bytes read: by this node, and by the peer */
@@ -247,12 +246,10 @@ struct link_flow {
 	uint64_t full_since_us, full_us; /* the latest period in which output had to wait */
 	uint64_t backlog_end;            /* the offset after the latest output that had to wait */
 	uint64_t progress_us;            /* when the peer last confirmed some of that */
-	uint64_t credit,
-		granted; /* with lanes, offsets: how far this node may send, and the peer */
+	uint64_t credit, granted;        /* offsets: how far this node may send, and the peer */
 };
 
 struct link_lanes {
-	bool is_on;
 	struct fifo queue;      /* ordinary messages; link_has_room() limits it */
 	uint64_t unsent_bytes;  /* of the first, if it leaves in fragments */
 	uint64_t barrier_bytes; /* of the queue, which no urgent message overtakes */
@@ -367,8 +364,7 @@ struct worker_channel {
 	struct mesh_stream *stream;
 	bool has_reported; /* ever */
 	bool is_ready;     /* it has on this stream */
-	bool knows_diffs, knows_history;
-	bool is_marking; /* the vectors do not show the result of WORKER_TERM yet */
+	bool is_marking;   /* the vectors do not show the result of WORKER_TERM yet */
 	bool is_polling, wants_poll, has_unpolled_deltas, is_sleeping;
 	uint64_t polled_us, polled_membership_hash;
 	uint64_t answered_us; /* when the last poll that was answered was sent */
@@ -630,7 +626,7 @@ static inline void wake_in(struct mesh *m, uint64_t us)
 
 static inline struct buf *link_out(struct peer_link *l)
 {
-	return l->lanes.is_on ? &l->lanes.queue.buf : &l->stream->out.buf;
+	return &l->lanes.queue.buf;
 }
 
 static inline uint64_t link_unsent_bytes(const struct peer_link *l)

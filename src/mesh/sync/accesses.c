@@ -9,7 +9,6 @@
 #include "sync/accesses.h"
 
 #include "membership/members.h"
-#include "membership/version.h"
 #include "state/lookup.h"
 #include "transport/channel.h"
 #include "transport/flow.h"
@@ -49,8 +48,7 @@ void accesses_on_worker_reads(struct mesh *m, struct wire *in)
 	const struct wire reads = wire_of(wire_take(in, in->left));
 	for (unsigned i = 0; i < m->links; i++) {
 		struct peer_link *l = m->link[i];
-		if (members_may_send(m, l) && version_is_spoken(m, l, PEER_VERSION_3) &&
-		    flow_takes_hints(m, l))
+		if (members_may_send(m, l) && flow_takes_hints(m, l))
 			send_reads(l, reads);
 	}
 }
@@ -99,8 +97,7 @@ void accesses_on_worker_copy(struct mesh *m, struct wire *in)
 	uint64_t node_id = wire_varint(in);
 	const struct slice copy = wire_take(in, in->left);
 	struct peer_link *l = node_id <= NODE_ID_MAX ? link_of_node(m, (unsigned)node_id) : NULL;
-	if (l != NULL && members_may_send(m, l) && version_is_spoken(m, l, PEER_VERSION_3) &&
-	    link_has_room(l, OUTPUT_BYTES_MAX))
+	if (l != NULL && members_may_send(m, l) && link_has_room(l, OUTPUT_BYTES_MAX))
 		put_rest(l, PEER_ACCESSES_COPY, copy);
 }
 
@@ -149,8 +146,7 @@ static struct peer_link *next_source(struct mesh *m)
 	struct accesses *a = &m->accesses;
 	while (a->tried < m->links) {
 		struct peer_link *l = m->link[a->tried++];
-		if (version_is_spoken(m, l, PEER_VERSION_3) &&
-		    partset_has(&l->ownership.wants, a->position.partition))
+		if (partset_has(&l->ownership.wants, a->position.partition))
 			return l;
 	}
 	return NULL;

@@ -45,14 +45,12 @@ bool ack_is_awaited(const struct mesh *m)
 static void send_pace(const struct mesh *m, struct peer_link *l)
 {
 	static const uint8_t padding[MESH_BATCH_BYTES]; /* see batching.c */
-	if (l->ack.allows_lazy == allows_lazy(m) || !link_has_room(l, OUTPUT_BYTES_MAX) ||
-	    !(m->self.recoveries & l->stream->remote.recoveries & PEER_HELLO_ACK_PACE))
+	if (l->ack.allows_lazy == allows_lazy(m) || !link_has_room(l, OUTPUT_BYTES_MAX))
 		return;
 	l->ack.allows_lazy = allows_lazy(m);
 	size_t begin = peer_begin(link_out(l), PEER_ACK_PACE);
 	wire_put_u8(link_out(l), l->ack.allows_lazy);
-	if (!l->ack.allows_lazy &&
-	    (m->self.recoveries & l->stream->remote.recoveries & PEER_HELLO_PADDING))
+	if (!l->ack.allows_lazy)
 		buf_append(link_out(l), padding, sizeof(padding));
 	wire_end_section(link_out(l), begin);
 }

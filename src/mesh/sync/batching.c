@@ -34,9 +34,7 @@ uint64_t mesh_batches_until_us(const struct mesh *m, const struct mesh_stream *s
 	if (l == NULL || !l->batching.is_steady)
 		return 0;
 	/* A repair is a series of round trips. */
-	if (!m->primary.host.has_no_readers || ack_is_urgent(m) ||
-	    !partset_is_empty(&m->repairing) ||
-	    !(m->self.recoveries & s->remote.recoveries & PEER_HELLO_PADDING))
+	if (!m->primary.host.has_no_readers || ack_is_urgent(m) || !partset_is_empty(&m->repairing))
 		return 0;
 	if (waits_for_tick(m))
 		return l->batching.deltas_us >= m->ticked_us ? m->tick_us : 0;

@@ -209,8 +209,7 @@ static bool can_compare(const struct mesh *m, unsigned p, bool may_spool)
 {
 	const struct repair *r = &m->partition[p].repair;
 	return r->copy == REPAIR_ASKS_WORKER && !r->has_compared && !r->is_replacement &&
-	       m->consensus == NULL && m->partition[p].channel->knows_diffs &&
-	       (m->self.recoveries & r->source->stream->remote.recoveries & PEER_HELLO_DIFFS) &&
+	       m->consensus == NULL && m->partition[p].channel->has_reported &&
 	       (has_complete_answers(r) || may_spool);
 }
 

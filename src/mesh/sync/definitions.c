@@ -332,8 +332,7 @@ void definitions_on_peer_notice(struct mesh *m, struct peer_link *l, unsigned ki
 		displaced_on_peer_notice(m, l, in);
 		return;
 	}
-	if (!wire_require(in, kind < DEFINITION_KINDS) ||
-	    !wire_require(in, version_is_spoken(m, l, kinds[kind].protocol)))
+	if (!wire_require(in, kind < DEFINITION_KINDS))
 		return;
 	if (in->left == 0) {
 		l->definitions[kind].has_received_end = true;

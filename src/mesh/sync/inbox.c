@@ -44,9 +44,8 @@ static enum verdict judge(const struct mesh *m, const struct delta *delta)
 		return VERDICT_OVERLAP;
 	if (vector_covers(fed, delta->span.last))
 		return VERDICT_KNOWN;
-	const bool takes_forwards = m->partition[delta->partition].channel->knows_history;
-	if (!(takes_forwards ? delta_follows(delta, fed) : vector_includes(fed, &delta->context)) ||
-	    terms_hold_delta(m, delta) || unawaited_blocks_delta(m, delta))
+	if (!delta_follows(delta, fed) || terms_hold_delta(m, delta) ||
+	    unawaited_blocks_delta(m, delta))
 		return VERDICT_EARLY;
 	return terms_refuse_delta(m, delta) ? VERDICT_LATE : VERDICT_USABLE;
 }
@@ -238,7 +237,7 @@ static void count_exempt(const struct mesh *m, struct peer_link *l)
 			min_u64(fifo_len(&l->inbox.held[p]), m->partition[p].repair.hold_bytes);
 }
 
-bool inbox_is_full(const struct peer_link *l)
+static bool inbox_is_full(const struct peer_link *l)
 {
 	return l->inbox.held_bytes >= l->inbox.limit_bytes + l->inbox.exempt_bytes;
 }

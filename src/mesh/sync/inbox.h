@@ -7,7 +7,6 @@ void inbox_on_batch(struct mesh *m, struct peer_link *l, struct wire *in);
 void inbox_step(struct mesh *m);
 /* Before the link is destroyed. */
 void inbox_close(struct mesh *m, struct peer_link *l);
-bool inbox_is_full(const struct peer_link *l);
 void inbox_discard(struct peer_link *l, unsigned p);
 /* Returns true if a held delta waits only for the worker. */
 bool inbox_is_flowing(const struct mesh *m, unsigned p);

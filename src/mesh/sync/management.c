@@ -120,8 +120,7 @@ void management_on_admin(struct mesh *m, const struct peer_link *l, struct wire 
 {
 	const uint64_t from = wire_varint(in), to = wire_varint(in);
 	const struct slice message = wire_bytes(in);
-	if (!wire_require(in, version_is_spoken(m, l, PEER_VERSION_4) && from >= 1 &&
-				      from <= NODE_ID_MAX && to >= 1 && to <= NODE_ID_MAX &&
+	if (!wire_require(in, from >= 1 && from <= NODE_ID_MAX && to >= 1 && to <= NODE_ID_MAX &&
 				      message.len <= MESH_ADMIN_BYTES_MAX))
 		return;
 	if (to != m->self.node_id) {

@@ -39,7 +39,6 @@ struct reader {
 	struct cursor *cursor;
 	uint64_t durable_lsn;
 	bool sends_only_durable;
-	uint64_t whole_bytes_max; /* of a longer delta, only the head is read */
 	struct wire rest;
 	struct backlog_record head;
 	uint64_t head_bytes; /* 0: not decoded yet */
@@ -124,7 +123,7 @@ static bool is_at_end(const struct cursor *c, const struct worker_channel *chann
 	return c->position >= end_of(c, channel);
 }
 
-/* Returns the record at the cursor, or NULL at the end. */
+/* Returns the record at the cursor, or NULL at the end. Of a large delta it has only the head. */
 static const struct backlog_record *peek(struct reader *r)
 {
 	struct cursor *c = r->cursor;
@@ -133,7 +132,7 @@ static const struct backlog_record *peek(struct reader *r)
 		if (is_at_end(c, channel))
 			return NULL;
 		if (backlog_next(&r->rest, &r->head) ||
-		    channel_read_backlog(channel, c->position, r->whole_bytes_max, &r->head,
+		    channel_read_backlog(channel, c->position, WHOLE_FRAME_BYTES_MAX, &r->head,
 					 &r->rest)) {
 			r->head_bytes = r->head.bytes;
 		} else {
@@ -192,34 +191,12 @@ static bool may_have_subscribers(const struct peer_link *l, struct slice publish
 	return wire_u8(&in) != CHANNEL_SHARD || partset_has(&l->ownership.wants, p);
 }
 
-static uint64_t item_bytes_max(const struct peer_link *l)
-{
-	const bool takes_large = l->stream->remote.recoveries & PEER_HELLO_LARGE_DELTAS;
-	return takes_large ? WHOLE_DELTA_BYTES_MAX : PORTABLE_ITEM_BYTES_MAX;
-}
-
 static bool is_full(const struct batch *b)
 {
 	return b->out->len - b->begin >= b->room || b->passed >= PASS_BYTES_MAX;
 }
 
 /* ---- pieces ---- */
-
-static bool takes_pieces(const struct peer_link *l)
-{
-	return (l->stream->remote.recoveries & PEER_HELLO_DELTA_PIECES) != 0;
-}
-
-static bool takes_forwards(const struct peer_link *l)
-{
-	return (l->stream->remote.recoveries & PEER_HELLO_FORWARDS) != 0;
-}
-
-static bool knows_form(const struct peer_link *l, const struct delta *delta)
-{
-	return (delta->base.len == 0 || takes_forwards(l)) &&
-	       (takes_pieces(l) || !delta_has_reference(delta));
-}
 
 /* A replay may interrupt the pieces of a live transaction, which then go on where they were. */
 static struct frame *frame_at(struct cursor *c)
@@ -268,7 +245,7 @@ static bool send_piece(struct batch *b, const struct reader *r, struct frame *f)
 	struct delta delta;
 	if (!backlog_read_part(page, f->next, 0, DELTA_HEAD_BYTES_MAX, &b->head, &record))
 		return false;
-	if (will_send(b, r->cursor, &record, &delta) && knows_form(b->link, &delta)) {
+	if (will_send(b, r->cursor, &record, &delta)) {
 		if (!backlog_read_part(page, f->next, f->offset, DELTA_PIECE_BYTES, &b->part,
 				       &record))
 			return false;
@@ -289,7 +266,7 @@ static bool send_piece(struct batch *b, const struct reader *r, struct frame *f)
 static bool send_pieces(struct batch *b, struct reader *r)
 {
 	struct frame *f = frame_at(r->cursor);
-	if (!is_delta(&r->head) || !takes_pieces(b->link))
+	if (!is_delta(&r->head))
 		return true;
 	if (r->cursor->position < f->begin || r->cursor->position >= f->end)
 		*f = measure_frame(b, r);
@@ -314,16 +291,6 @@ static void put_stub(struct batch *b, enum peer_item item, const struct delta *d
 }
 
 /* ---- records ---- */
-
-/* A peer of an older release gets by a state sync what it cannot take. */
-static bool suits_peer(const struct peer_link *l, const struct backlog_record *record)
-{
-	struct delta delta;
-	if (record->payload_bytes > item_bytes_max(l))
-		return false;
-	return (takes_pieces(l) && takes_forwards(l)) || !is_delta(record) ||
-	       (delta_decode(record->payload, &delta) && knows_form(l, &delta));
-}
 
 static void put_disorder(struct batch *b)
 {
@@ -350,9 +317,9 @@ static void put_record(struct batch *b, struct reader *r)
 	if (r->cursor->position < r->cursor->live || record->kind == BACKLOG_MERGED)
 		put_disorder(b);
 	if (is_delta(record) && frame_at(r->cursor)->is_large) {
-		if (delta_decode(record->payload, &delta) && knows_form(b->link, &delta))
+		if (delta_decode(record->payload, &delta))
 			put_stub(b, item_of(b, r), &delta, record->payload_bytes);
-	} else if (suits_peer(b->link, record)) {
+	} else {
 		wire_put_u8(b->out, item_of(b, r));
 		wire_put_bytes(b->out, record->payload);
 	}
@@ -390,7 +357,7 @@ static void take(struct batch *b, struct reader *r)
 static void take_frame(struct batch *b, struct reader *r)
 {
 	uint64_t lsn = r->head.lsn, key = r->head.key;
-	while (b->out->len - b->begin < item_bytes_max(b->link) && peek(r) != NULL &&
+	while (b->out->len - b->begin < WHOLE_DELTA_BYTES_MAX && peek(r) != NULL &&
 	       r->head.lsn == lsn && r->head.key == key && send_pieces(b, r))
 		take(b, r);
 }
@@ -539,15 +506,6 @@ uint64_t push_oldest_unsent(const struct mesh *m, const struct worker_channel *c
 	return oldest;
 }
 
-bool push_may_send_references(const struct mesh *m)
-{
-	for (unsigned i = 0; i < m->links; i++) {
-		if (!takes_pieces(m->link[i]))
-			return false;
-	}
-	return (m->self.recoveries & PEER_HELLO_DELTA_PIECES) != 0;
-}
-
 void push_send(struct mesh *m, struct peer_link *l)
 {
 	struct reader reader[BH_SHARDS_MAX];
@@ -560,12 +518,10 @@ void push_send(struct mesh *m, struct peer_link *l)
 			.durable_lsn = m->consensus != NULL ? UINT64_MAX
 							    : find_durable_lsn(m, &m->channel[i]),
 			.sends_only_durable = channel_sends_only_durable(m, &m->channel[i]),
-			.whole_bytes_max =
-				takes_pieces(l) ? WHOLE_FRAME_BYTES_MAX : item_bytes_max(l),
 		};
 	}
 	struct batch b = { .m = m, .link = l, .out = link_out(l), .reader = reader };
-	b.marks_parts = parts_are_shared(m, l);
+	b.marks_parts = parts_apply(m);
 	b.room = max_u64(flow_room(l), BATCH_BYTES_MIN);
 	size_t len_before = b.out->len;
 	b.begin = peer_begin(b.out, PEER_BATCH);

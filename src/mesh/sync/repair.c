@@ -308,7 +308,7 @@ static bool awaits_version_3(const struct mesh *m, const struct peer_link *l)
 {
 	uint64_t wait_us = m->members.table.protocol >= PEER_VERSION_3 ? 10 * VERSION_WAIT_US
 								       : VERSION_WAIT_US;
-	return !version_is_in_use(m, PEER_VERSION_3) && version_is_spoken(m, l, PEER_VERSION_3) &&
+	return !version_is_in_use(m, PEER_VERSION_3) &&
 	       elapsed_us(m, l->stream->opened_us) < wait_us;
 }
 

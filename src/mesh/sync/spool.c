@@ -248,7 +248,7 @@ static void feed(struct mesh *m, struct spool *s)
 {
 	struct worker_channel *channel = channel_of(m);
 	struct slice bytes = { 0 };
-	if (s->awaits_worker || !channel->is_ready || !channel->knows_diffs)
+	if (s->awaits_worker || !channel->is_ready)
 		return;
 	if (m->now.mono_us < s->due_us || channel_waits_for_disk(m, channel)) {
 		wake_in(m, BATCH_US);

@@ -8,7 +8,6 @@
 #include "sync/subscribers.h"
 
 #include "bulkhead/crdt/subscribers.h"
-#include "membership/version.h"
 #include "transport/channel.h"
 #include "transport/flow.h"
 #include "util/events.h"
@@ -83,7 +82,7 @@ void subscribers_send(struct mesh *m, struct peer_link *l)
 {
 	struct subscribers *s = &m->subscribers;
 	struct buf *out = link_out(l);
-	if (!s->is_on || !version_is_spoken(m, l, PEER_VERSION_3))
+	if (!s->is_on)
 		return;
 	channel_reader_open(&s->own, &l->subscribers.reader);
 	size_t start = out->len, begin = peer_begin(out, PEER_SUBSCRIBERS), empty = out->len;

@@ -212,8 +212,6 @@ static unsigned choose_partition(const struct mesh *m, struct link_transfer *t,
 	uint64_t unacked = 0;
 	PARTSET_EACH (p, &t->wanted) {
 		unacked += t->copy[p].sent - t->copy[p].acked;
-		if (t->copy[p].query.len > 0 && !channel->knows_diffs)
-			continue; /* an upgrade is about to replace the worker */
 		if (m->partition[p].channel == channel && t->copy[p].retry_us <= m->now.mono_us &&
 		    (chosen == BH_PARTITIONS || (chosen < t->next_wanted && p >= t->next_wanted)))
 			chosen = p;

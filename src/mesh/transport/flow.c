@@ -7,8 +7,8 @@
  * The window is the sum of the confirmed bytes, decaying over that time. It therefore doubles with
  * each round trip until the link is the limit.
  *
- * A receiver whose workers are behind must still read leases. On a link with lanes it therefore
- * keeps reading, and slows the sender down by granting only as much credit as its inbox has room.
+ * A receiver whose workers are behind must still read leases. It therefore keeps reading, and
+ * slows the sender down by granting only as much credit as its inbox has room.
  *
  * Invariant: a link has room if its peer has read everything and the peer's inbox is not full.
  */
@@ -55,10 +55,8 @@ static void decay(const struct mesh *m, struct link_flow *f)
 
 void flow_open(const struct mesh *m, struct peer_link *l)
 {
-	l->flow.is_on = m->members.protocol_max >= PEER_VERSION_3 &&
-			l->stream->protocol_max >= PEER_VERSION_3;
-	l->flow.credit = l->lanes.is_on ? stream_total(l) + WINDOW_MIN : UINT64_MAX;
-	l->flow.granted = l->lanes.is_on ? l->stream->total_received + WINDOW_MIN : UINT64_MAX;
+	l->flow.credit = stream_total(l) + WINDOW_MIN;
+	l->flow.granted = l->stream->total_received + WINDOW_MIN;
 	/* The handshake took at least one round trip, and unlike a probe it followed no data. */
 	l->flow.round_trip_us = min_u64(elapsed_us(m, l->stream->opened_us), ROUND_TRIP_MAX_US);
 }
@@ -68,7 +66,7 @@ void flow_on_received(const struct mesh *m, struct peer_link *l, struct wire *in
 	struct link_flow *f = &l->flow;
 	uint64_t total = wire_varint(in);
 	bool is_busy = wire_u8(in) != 0;
-	uint64_t credit = l->lanes.is_on ? wire_varint(in) : 0;
+	uint64_t credit = wire_varint(in);
 	if (!wire_require(in, total >= f->confirmed && total <= l->stream->total_sent))
 		return;
 	f->credit = max_u64(f->credit, total + credit);
@@ -109,23 +107,22 @@ void flow_confirm(const struct mesh *m, struct peer_link *l)
 	const uint64_t total = l->stream->total_received, credit = credit_for(&l->inbox);
 	const bool needs_credit = credit > 0 && f->withholds_credit;
 	decay(m, f);
-	if (!f->is_on || (total < f->reported + CONFIRM_BYTES && !needs_credit) ||
+	if ((total < f->reported + CONFIRM_BYTES && !needs_credit) ||
 	    fifo_len(out) >= OUTPUT_BYTES_MAX + PEER_MESSAGE_MAX)
 		return;
 	f->reported = total;
-	f->withholds_credit = l->lanes.is_on && credit == 0;
+	f->withholds_credit = credit == 0;
 	f->granted = max_u64(f->granted, total + credit);
 	size_t begin = peer_begin(&out->buf, PEER_RECEIVED);
 	wire_put_varint(&out->buf, total);
 	wire_put_u8(&out->buf, merges_slowly(m, l));
-	if (l->lanes.is_on)
-		wire_put_varint(&out->buf, credit);
+	wire_put_varint(&out->buf, credit);
 	wire_end_section(&out->buf, begin);
 }
 
 bool flow_awaits_confirmation(const struct peer_link *l)
 {
-	return l->flow.is_on && l->stream->total_sent >= l->flow.confirmed + WINDOW_MIN;
+	return l->stream->total_sent >= l->flow.confirmed + WINDOW_MIN;
 }
 
 bool flow_admits_input(const struct peer_link *l)
@@ -137,7 +134,7 @@ bool flow_admits_input(const struct peer_link *l)
 static uint64_t room_after(const struct link_flow *f, uint64_t offset, uint64_t extra)
 {
 	uint64_t end = min_u64(f->confirmed + WINDOW_MIN + f->delivered, f->credit) + extra;
-	return f->is_on ? min_u64(end - min_u64(end, offset), WINDOW_BYTES) : WINDOW_BYTES;
+	return min_u64(end - min_u64(end, offset), WINDOW_BYTES);
 }
 
 uint64_t flow_stream_room(const struct peer_link *l)
@@ -183,7 +180,7 @@ bool flow_takes_hints(const struct mesh *m, const struct peer_link *l)
 void flow_describe(const struct mesh *m, const struct peer_link *l, char ret[MESH_ERROR_SIZE])
 {
 	const struct link_flow *f = &l->flow;
-	if (!f->is_on || !is_saturated(m, f, RECENT_US))
+	if (!is_saturated(m, f, RECENT_US))
 		return;
 	if (f->busy_us != 0 && elapsed_us(m, f->busy_us) < RECENT_US)
 		snprintf(ret, MESH_ERROR_SIZE, "node %u merges writes more slowly than they arrive",

@@ -4,8 +4,7 @@
  *   lanes_urgent_out() ───────────────────────────────────▲
  *
  * Ordinary messages wait in the queue, and one that exceeds the window leaves in fragments. So an
- * urgent message follows at most one window of data, however large a value is. A peer of an older
- * release knows no fragments, and both kinds go straight to its stream.
+ * urgent message follows at most one window of data, however large a value is.
  *
  * Invariant: each lane keeps its order. An urgent message never arrives after an ordinary one that
  * was written later, nor before one that precedes a barrier.
@@ -17,11 +16,6 @@
 
 /* A batch ends with the first delta beyond the window. That alone is not worth a fragment. */
 enum { OVERSHOOT_BYTES = CHUNK_BYTES / 16 };
-
-void lanes_open(const struct mesh *m, struct peer_link *l)
-{
-	l->lanes.is_on = m->self.recoveries & l->stream->remote.recoveries & PEER_HELLO_LANES;
-}
 
 void lanes_close(struct peer_link *l)
 {
@@ -104,8 +98,7 @@ bool lanes_on_fragment(struct peer_link *l, struct wire *in, struct buf *ret_mes
 	struct buf *message = &l->lanes.incoming;
 	const bool is_last = wire_u8(in) != 0;
 	const struct slice bytes = wire_take(in, in->left);
-	if (!wire_require(in, l->lanes.is_on && bytes.len > 0 &&
-				      message->len + bytes.len <= bytes_max(message)))
+	if (!wire_require(in, bytes.len > 0 && message->len + bytes.len <= bytes_max(message)))
 		return false;
 	buf_append(message, bytes.ptr, bytes.len);
 	if (!is_last)

@@ -3,7 +3,6 @@
 
 #include "state/mesh.h"
 
-void lanes_open(const struct mesh *m, struct peer_link *l);
 void lanes_close(struct peer_link *l);
 /* Passes the messages of link_out() to the connection, as far as flow control allows. */
 void lanes_flush(struct peer_link *l);

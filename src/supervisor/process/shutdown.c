@@ -79,7 +79,7 @@ bool shutdown_can_hand_over(const struct supervisor *sup)
 }
 
 /* Returns the position from which a handover can deliver the rest. That excludes a large
- * transaction: an older release does not get it, and a replica may lack the memory for it. */
+ * transaction: a replica may lack the memory for it. */
 static uint64_t handover_position(const struct supervisor *sup, const struct replica_words *ring)
 {
 	const uint64_t half = (uint64_t)sup->settings.peer_backlog_size / sup->shards / 2;
@@ -129,7 +129,7 @@ static bool awaits_state_sync(const struct supervisor *sup)
 	       (!has_current_peer(sup, false) || !status.mesh.primary.can_hand_over);
 }
 
-/* A replica of an earlier release may reconnect for a state sync that it needs to take over. */
+/* A replica that lacked writes when its link broke may be back soon, and get them. */
 static bool awaits_reconnection(const struct supervisor *sup)
 {
 	const uint64_t now_ms = clock_mono_ms();

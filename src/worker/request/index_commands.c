@@ -32,19 +32,14 @@ static bool fail(struct exec *x, const char *error)
 
 /* ---- checks ---- */
 
-static const char *why_unavailable(const struct exec *x)
+static const char *why_unavailable(void)
 {
 #ifdef BH_SEARCH
-	const struct write_recorder *recorder = x->sh->recording.recorder;
 	if (!cluster_mode(settings).has_all_keys)
 		return "ERR search is not available with a replication-factor, because no node has "
 		       "all keys";
-	if (recorder != NULL && !recorder->allows_later_types(x->sh))
-		return "ERR search needs peer protocol version 4: upgrade every member of the "
-		       "cluster, or forget those that are gone";
 	return NULL;
 #else
-	(void)x;
 	return "ERR this server was built without search";
 #endif
 }
@@ -68,8 +63,8 @@ static bool store(struct exec *x, const struct catalog_entry *entry)
 	static struct scratch_buf memory;
 	const struct scripts *all = scripts_of(x->sh);
 	struct catalog_entry old;
-	if (why_unavailable(x) != NULL)
-		return fail(x, why_unavailable(x));
+	if (why_unavailable() != NULL)
+		return fail(x, why_unavailable());
 	if (all->index_count + all->alias_count >= CATALOG_ENTRIES_MAX &&
 	    catalog_find(x->sh, entry->kind, entry->name, &old) == NULL) {
 		exec_errorf(x, "ERR there can be at most %d indexes and aliases",

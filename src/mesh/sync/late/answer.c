@@ -117,8 +117,7 @@ static void ask_worker(struct mesh *m, struct link_unsent *u)
 	if (u->unasked == 0 || u->unasked != u->unanswered)
 		return;
 	struct worker_channel *channel = &m->channel[__builtin_ctzll(u->unasked)];
-	if (!channel->is_ready || !channel->knows_history ||
-	    awaits_rollback(m, wire_of(slice_of_buf(&u->vectors))))
+	if (!channel->is_ready || awaits_rollback(m, wire_of(slice_of_buf(&u->vectors))))
 		return;
 	struct wire question = wire_of(slice_of_buf(&u->vectors));
 	buf_clear(&channel->chunk);

@@ -130,7 +130,7 @@ static bool are_shards_ready(const struct mesh *m, const struct peer_link *l)
 			return false;
 	}
 	for (unsigned i = 0; i < m->self.shards; i++) {
-		if (!m->channel[i].is_ready || !m->channel[i].knows_history)
+		if (!m->channel[i].is_ready)
 			return false;
 	}
 	return true;
@@ -207,18 +207,15 @@ static void begin_case(struct mesh *m)
 	}
 	if (c->link == NULL)
 		return;
-	const bool can_list =
-		c->has_files && (c->link->stream->remote.recoveries & PEER_HELLO_UNSENT);
 	c->cases++;
 	c->extent = UNSENT_TRUSTED;
 	c->stray_rule = STRAYS_SAVE;
-	c->stage = can_list ? LATE_ASKING : LATE_JUDGING;
-	if (can_list)
+	c->stage = c->has_files ? LATE_ASKING : LATE_JUDGING;
+	if (c->has_files)
 		ask(m);
 	events_log(m, false, "node %u has writes from before a failover, in %u partitions%s",
 		   c->link->peer->node_id, partset_count(&c->open),
-		   can_list ? ""
-			    : "; its release cannot list them, so they merge as concurrent writes");
+		   c->has_files ? "" : "; they merge as concurrent writes");
 }
 
 static void reject_all(struct late *c)

@@ -108,16 +108,11 @@ bool displaced_is_in_doubt(const struct mesh *m, const struct known_definition *
 	       (!m->displaced.is_collected || e->changed <= m->displaced.doubted);
 }
 
-static bool can_save(const struct mesh *m, const struct peer_link *l)
-{
-	return applies(m) && (l->stream->remote.recoveries & PEER_HELLO_UNSENT);
-}
-
 /* The peer's first offers precede its records. A flush must stay ahead of its removals, so the
  * offers after an ignored one are ignored too. */
 bool displaced_postpones(struct mesh *m, struct peer_link *l)
 {
-	l->displaced.has_ignored |= can_save(m, l) && (!l->primary.has_arrived || !is_collected(m));
+	l->displaced.has_ignored |= applies(m) && (!l->primary.has_arrived || !is_collected(m));
 	return l->displaced.has_ignored;
 }
 
@@ -136,7 +131,7 @@ static void put_question(struct peer_link *l, const struct known_definition *e)
 
 bool displaced_keeps(struct mesh *m, struct peer_link *l, const struct known_definition *e)
 {
-	if (!can_save(m, l) || !displaced_is_in_doubt(m, e) || has_offered(m, l, e))
+	if (!applies(m) || !displaced_is_in_doubt(m, e) || has_offered(m, l, e))
 		return false;
 	if (link_has_room(l, OUTPUT_BYTES_MAX))
 		put_question(l, e);
@@ -288,7 +283,7 @@ static bool is_left_to_primary(const struct mesh *m, const struct known_definiti
 {
 	for (unsigned i = 0; i < m->links && partset_is_empty(&m->primary.active); i++) {
 		const struct peer_link *l = m->link[i];
-		if (reach_hears(m, l) && can_save(m, l) && is_leading(m, l) && has_offered(m, l, e))
+		if (reach_hears(m, l) && applies(m) && is_leading(m, l) && has_offered(m, l, e))
 			return true;
 	}
 	return false;

@@ -3,8 +3,8 @@
 
 #include "state/mesh.h"
 
-/* With PEER_HELLO_UNSENT, in place of the kind in PEER_DEFINITION: the complete notice of a
- * library's state that the sender is to give up. Without a notice: offer all libraries again. */
+/* In place of the kind in PEER_DEFINITION: the complete notice of a library's state that the
+ * sender is to give up. Without a notice: offer all libraries again. */
 enum { DEFINITION_DISPLACED = 255 };
 
 /* The side that gives a state up. The first two are for a peer's notice of a library's newer state,

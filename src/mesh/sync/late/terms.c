@@ -118,7 +118,7 @@ static bool lacks_term(const struct mesh *m, unsigned p, uint64_t term)
 	const struct vector *applied = stored_get(&m->partition[p].applied);
 	return term != 0 && term <= TERM_MAX && applied->count < VECTOR_SPANS_MAX - 1 &&
 	       !vector_covers(applied, term_span(term).last) &&
-	       m->partition[p].channel->knows_history;
+	       m->partition[p].channel->has_reported;
 }
 
 /* A request is repeated only after a poll has shown that the worker has refused it. */

@@ -98,9 +98,9 @@ static bool defer(struct mesh *m, struct peer_link *l, enum worker_message type,
 		  bool may_be_part)
 {
 	const struct group *g = &m->group;
-	const bool is_shared = parts_are_shared(m, l);
-	m->parts.is_complete &= is_shared; /* an earlier release names no parts */
-	may_be_part &= is_shared;
+	const bool has_parts = parts_apply(m);
+	m->parts.is_complete &= has_parts;
+	may_be_part &= has_parts;
 	const struct partset partition = only(item.ptr[0]);
 	const bool follows = follows_items(m, item.ptr[0]);
 	const bool waits =
@@ -132,7 +132,7 @@ void group_expect_bypass(struct peer_link *l)
 bool group_permits_bypass(struct mesh *m, const struct peer_link *l, unsigned p, uint64_t since_us)
 {
 	const struct partset partition = only(p);
-	if (!parts_are_shared(m, l) || !partset_is_empty(&m->primary.writable) ||
+	if (!parts_apply(m) || !partset_is_empty(&m->primary.writable) ||
 	    late_awaits_state(m, l, p))
 		return true;
 	wake_in(m, BATCH_US);
@@ -146,12 +146,12 @@ bool group_permits_bypass(struct mesh *m, const struct peer_link *l, unsigned p,
 
 void group_note_bypass(struct mesh *m, struct peer_link *l, unsigned p)
 {
-	const bool is_shared = parts_are_shared(m, l);
+	const bool has_parts = parts_apply(m);
 	const struct partset partition = only(p);
-	if (is_shared)
+	if (has_parts)
 		loose_note(m, &partition);
-	m->parts.is_complete &= is_shared;
-	l->parts.has_fed |= is_shared;
+	m->parts.is_complete &= has_parts;
+	l->parts.has_fed |= has_parts;
 	m->group.must_flush |= m->group.bytes > 0;
 }
 
@@ -163,7 +163,7 @@ bool group_defer_state(struct mesh *m, struct peer_link *l, struct slice state)
 		parts_note_disorder(l);
 	if (!is_reference && state.len <= limit_bytes(m))
 		return defer(m, l, WORKER_STATE_PUT, state, true);
-	if (!is_reference && parts_are_shared(m, l))
+	if (!is_reference && parts_apply(m))
 		m->undo.failure = "a state was too large to wait";
 	group_note_bypass(m, l, state.ptr[0]);
 	return false;
@@ -344,21 +344,13 @@ void group_close_link(struct mesh *m, struct peer_link *l)
 
 /* ---- the steps ---- */
 
-static bool can_run_rounds(const struct mesh *m)
-{
-	bool can = true;
-	for (unsigned i = 0; i < m->self.shards; i++)
-		can &= m->channel[i].knows_history;
-	return can;
-}
-
 /* A round that was declined stays staged on the other shards, where it prevents direct reads. */
 static bool is_any_staged(const struct mesh *m)
 {
 	bool is_staged = false;
 	for (unsigned i = 0; i < m->self.shards; i++)
 		is_staged |= shardpage_is_in_round(m->channel[i].page);
-	return is_staged && can_run_rounds(m);
+	return is_staged && channels_have_reported(m);
 }
 
 /* Returns true if a shard has yet to report a joint round that an earlier process has started. */
@@ -512,8 +504,9 @@ void group_step(struct mesh *m)
 			g->waiting_us = m->now.mono_us;
 			g->must_flush = false;
 		}
-		g->is_bypassed = !parts_apply(m) || !can_run_rounds(m) || parts_are_torn(m) ||
-				 undo_is_open(m) || !partset_is_empty(&m->primary.writable) ||
+		g->is_bypassed = !parts_apply(m) || !channels_have_reported(m) ||
+				 parts_are_torn(m) || undo_is_open(m) ||
+				 !partset_is_empty(&m->primary.writable) ||
 				 (g->is_bypassed && g->stage != GROUP_IDLE);
 		if (g->bytes > 0)
 			decide(m);

@@ -33,12 +33,6 @@ bool parts_apply(const struct mesh *m)
 	return has_sole_primary(m) && m->causal == NULL;
 }
 
-bool parts_are_shared(const struct mesh *m, const struct peer_link *l)
-{
-	return parts_apply(m) &&
-	       (m->self.recoveries & l->stream->remote.recoveries & PEER_HELLO_PARTS) != 0;
-}
-
 static bool is_in_debt(const struct parts *parts)
 {
 	return parts->is_unknown || !partset_is_empty(&parts->needed.open);
@@ -444,7 +438,7 @@ void parts_step(struct mesh *m, bool may_answer)
 	}
 	review_debt(m);
 	for (unsigned i = 0; i < m->links; i++) {
-		if (parts_are_shared(m, m->link[i]) && m->link[i]->members_version != 0)
+		if (parts_apply(m) && m->link[i]->members_version != 0)
 			ask(m, m->link[i]);
 	}
 }

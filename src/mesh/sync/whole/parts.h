@@ -3,9 +3,8 @@
 
 #include "state/mesh.h"
 
-/* Returns true if this node keeps track of parts; and if it exchanges them with that peer. */
+/* Returns true if this node keeps track of parts, and exchanges them with its peers. */
 bool parts_apply(const struct mesh *m);
-bool parts_are_shared(const struct mesh *m, const struct peer_link *l);
 bool parts_are_torn(const struct mesh *m);
 /* Returns true if the node is torn, and cannot roll back. */
 bool parts_are_stuck(const struct mesh *m);

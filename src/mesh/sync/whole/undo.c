@@ -131,7 +131,7 @@ static bool is_running(const struct mesh *m, const struct peer_link *l)
 static bool is_whole(const struct mesh *m, const struct peer_link *l)
 {
 	return is_running(m, l) && !l->parts.may_undo && !l->parts.is_unknown &&
-	       (l->parts.has_answered || !parts_are_shared(m, l));
+	       (l->parts.has_answered || !parts_apply(m));
 }
 
 /* Returns true if no whole peer has the writes, and none will get them by a ruling. */
@@ -263,8 +263,8 @@ static void compare_with_peers(struct mesh *m, struct undo *u)
 		u->equal_us = twin != NULL ? m->now.mono_us : 0;
 		return;
 	}
-	const bool has_answered = !parts_are_shared(m, twin) ||
-				  (twin->parts.asked_us > u->equal_us && !twin->parts.is_asking);
+	const bool has_answered =
+		!parts_apply(m) || (twin->parts.asked_us > u->equal_us && !twin->parts.is_asking);
 	if (has_answered && elapsed_us(m, u->equal_us) > PATIENCE_US)
 		parts_forgive(m);
 }
