@@ -57,8 +57,6 @@ static enum refusal convert_bucket(struct replica *r, void *arg)
 		unsigned membership = replicated_membership(sh) | MEMBERSHIP_CONVERTED;
 		for (unsigned db = 0; db < BH_MEMBER_DBS; db++)
 			membership |= keyspace_count(sh, db) > 0 ? MEMBERSHIP_HAD_DATA : 0;
-		if (scripts_of(sh)->index_count > 0) /* gossip then raises the version */
-			membership |= MEMBERSHIP_VERSION_4;
 		replica_mut_membership(r, membership);
 	}
 	c->db = b.db;

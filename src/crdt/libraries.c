@@ -101,8 +101,6 @@ static enum refusal merge(struct replica *r, void *arg)
 	const struct library_notice *n = arg;
 	const struct library *old = libraries_find(r->sh, n->name.ptr, n->name.len);
 	replicated_begin_version_3(r->sh);
-	if (catalog_kind_of(n->name.ptr, n->name.len) != CATALOG_NONE)
-		replicated_begin_version_4(r->sh);
 	/* Later writes must follow SKIPINITIALSCAN, even if this node's clock is behind. */
 	tx_stamp_seen(r->sh, skip_stamp(n));
 	r->sh->tx.fixed_stamp = tx_stamp(r->sh); /* it is no change of this node */

@@ -134,12 +134,9 @@ static void serve_state_get(struct replica *r, struct wire *in, struct buf *out)
 	serve_put_refusal(r, WORKER_STATE_GET, partition, refusal, out);
 }
 
-/* A request for a copy shows that the cluster uses version 3, even if gossip has not said so. */
 static void serve_copy_get(struct replica *r, struct wire *in, struct buf *out)
 {
 	struct wire partition = *in;
-	if (r->protocol < PEER_VERSION_3)
-		r->protocol = PEER_VERSION_3;
 	if (!replica_can_copy(r))
 		(void)upgrade_step(r);
 	if (!source_serve_get(r, in, out))

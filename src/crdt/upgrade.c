@@ -1,6 +1,6 @@
-/* A shard's step to a new version of the peer protocol. The version is stored with the data, so a
- * worker knows it before gossip has connected. A walk over the streams then sends the consumers and
- * pending entries that version 2 kept on this node. */
+/* Prepares a shard for its first peer. Until then it keeps its data as in version 2 of the peer
+ * protocol, where consumers and pending entries have no records. The step to version 3 is stored
+ * with the data. A walk over the streams then writes the missing records, which peers receive. */
 #include "upgrade.h"
 
 #include "bulkhead/store/replicated.h"
@@ -14,16 +14,10 @@
 
 enum { BUCKETS_PER_STEP = 256 };
 
-static unsigned versions_in_use(const struct replica *r)
-{
-	return (r->protocol >= PEER_VERSION_3 ? MEMBERSHIP_VERSION_3 : 0u) |
-	       (r->protocol >= PEER_VERSION_4 ? MEMBERSHIP_VERSION_4 : 0u);
-}
-
 static enum refusal record_version(struct replica *r, void *arg)
 {
 	(void)arg;
-	replica_mut_membership(r, replicated_membership(r->sh) | versions_in_use(r));
+	replica_mut_membership(r, replicated_membership(r->sh) | MEMBERSHIP_VERSION_3);
 	return REFUSAL_NONE;
 }
 
@@ -49,7 +43,7 @@ static enum refusal share_bucket(struct replica *r, void *arg)
 
 bool upgrade_step(struct replica *r)
 {
-	if (versions_in_use(r) & ~replicated_membership(r->sh))
+	if (r->protocol >= PEER_VERSION_3 && !replicated_uses_version_3(r->sh))
 		(void)replica_transact(r, record_version, NULL);
 	uint64_t budget = STREAM_SHARE_MAX;
 	for (unsigned i = 0;

@@ -207,7 +207,7 @@ enum user_sources mesh_user_sources(const struct mesh *m, enum user_sources last
 		return pending;
 	for (unsigned i = 0; i < m->links; i++) {
 		const struct peer_link *l = m->link[i];
-		if (l->report.has_arrived && definitions_are_offered(m, l, DEFINITION_USER))
+		if (l->report.has_arrived && definitions_are_offered(l, DEFINITION_USER))
 			sources++;
 		else if (!is_overdue(m, l))
 			return pending;
@@ -274,7 +274,7 @@ static bool has_partition(const struct mesh *m, unsigned p)
 	for (unsigned i = 0; i < m->links; i++) {
 		const struct peer_link *l = m->link[i];
 		bool has_goal = partset_has(&l->catch_up.has_goal, p) &&
-				definitions_are_offered(m, l, DEFINITION_LIBRARY);
+				definitions_are_offered(l, DEFINITION_LIBRARY);
 		if (!reach_hears(m, l) || is_outdated(m, l, p))
 			continue;
 		if (has_goal ? lacks_goal(m, l, p) : !is_overdue(m, l))

@@ -275,8 +275,6 @@ static const char *check_receiving(const struct mesh *m, const struct peer_link 
 	PARTSET_EACH (p, &l->report.behind)
 		REQUIRE(!stored_includes(&m->partition[p].applied, &l->report.target[p].vector),
 			"a target that is applied no longer lags");
-	REQUIRE(partset_includes(&l->transfer.asked, &l->transfer.pending),
-		"a pending state was asked for");
 	return NULL;
 }
 

@@ -55,8 +55,7 @@ static void send_hello(const struct mesh *m, struct mesh_stream *s)
 	wire_put_u8(out, m->ownership.factor | consistency_bits(m));
 	origins_put(m, out);
 	members_put_hello(m, out);
-	if (m->members.table.protocol >= PEER_VERSION_3)
-		wire_put_u64(out, cluster_id_in_force(m->members.table.cluster_id));
+	wire_put_u64(out, cluster_id_in_force(m->members.table.cluster_id));
 	wire_end_section(out, begin);
 	s->phase = PHASE_HELLO_SENT;
 }

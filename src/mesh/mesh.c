@@ -15,6 +15,7 @@
 #include "membership/addresses.h"
 #include "membership/cluster_id.h"
 #include "membership/members.h"
+#include "membership/version.h"
 #include "membership/origins.h"
 #include "membership/reach.h"
 #include "membership/unawaited.h"
@@ -308,6 +309,7 @@ uint64_t mesh_step(struct mesh *m, struct mesh_time now)
 	m->deadline_us = UINT64_MAX;
 
 	read_input(m, is_tick);
+	version_tell_workers(m);
 	vetting_step(m);
 	inbox_step(m);
 	libraries_step(m);

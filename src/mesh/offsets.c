@@ -11,7 +11,6 @@
 
 #include "bulkhead/base/hash.h"
 #include "bulkhead/store/tx.h"
-#include "membership/version.h"
 #include "placement/ownership.h"
 #include "primary/leaders.h"
 #include "transport/channel.h"
@@ -177,7 +176,7 @@ static uint64_t offset_for(const struct mesh *m, const struct peer_link *l)
 void offsets_send(const struct mesh *m, struct peer_link *l)
 {
 	const struct mesh_endpoint *e = &m->ownership.endpoint;
-	if (!version_is_in_use(m, PEER_VERSION_4) || !link_has_room(l, OUTPUT_BYTES_MAX))
+	if (!link_has_room(l, OUTPUT_BYTES_MAX))
 		return;
 	struct buf *out = link_out(l);
 	const size_t len = out->len, begin = peer_begin(out, PEER_OFFSET);

@@ -120,10 +120,8 @@ void rule_change_step(struct mesh *m)
 {
 	struct rule_change *change = &m->members.table.rule_change;
 	const struct mesh_host *host = &m->primary.host;
-	/* A node may still return to a release before version 4, which cannot read the record. */
 	const bool has_ended = host->is_stopping && host->has_no_proxy && m->consensus == NULL &&
-			       change->rule_hash == 0 && members_count(m) > 1 &&
-			       m->members.table.protocol >= PEER_VERSION_4;
+			       change->rule_hash == 0 && members_count(m) > 1;
 	if ((has_ended || change->rule_hash == RULE_POSTPONED) && has_delivered(m)) {
 		change->rule_hash = RULE_MAY_CHANGE;
 		m->members.version++;

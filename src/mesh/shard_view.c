@@ -15,7 +15,6 @@
 #include "membership/members.h"
 #include "membership/origins.h"
 #include "membership/unawaited.h"
-#include "membership/version.h"
 #include "placement/ownership.h"
 #include "placement/release.h"
 #include "primary/primary.h"
@@ -298,8 +297,6 @@ static void on_vectors(struct mesh *m, struct worker_channel *channel, struct wi
 	channel->is_marking &= channel->wants_poll;
 	channel->is_ready = channel->has_reported = true;
 	libraries_note_poll(m, channel);
-	if ((membership & MEMBERSHIP_VERSION_4) && m->members.protocol_max >= PEER_VERSION_4)
-		version_adopt(m, PEER_VERSION_4);
 	m->had_data |= (membership & MEMBERSHIP_HAD_DATA) != 0;
 	if (m->had_data)
 		origins_add(m, &m->origins.with_data, m->self.node_id);

@@ -188,7 +188,7 @@ def _normalize(call, key, kind, value):
         expiries = call("HPEXPIRETIME", key, "FIELDS", len(value) // 2, *value[::2])
         return dict(zip(value[::2], zip(value[1::2], expiries)))
     if kind == b"stream":
-        # Before version 3 of the peer protocol, the rest of a group belongs to one node.
+        # Only the names: idle times differ between nodes.
         return value, {_pairs(group)[b"name"] for group in call("XINFO", "GROUPS", key)}
     return value
 

@@ -9,7 +9,7 @@ import harness
 from harness import await_event, resp
 from support.failover import call, primary_of, try_call
 from support.functions import await_result, function, library, results
-from support.membership import await_version_3
+from support.membership import await_online
 from support.strong import serving_primary
 from support.wall_clock import HOUR, Clock
 
@@ -158,7 +158,7 @@ def test_a_strong_cluster_follows_a_step_of_all_its_clocks(make_mesh, tmp_path):
 def test_a_library_from_the_future_waits_for_its_time(make_mesh, tmp_path):
     clock = Clock(tmp_path / "shift", HOUR)
     a, b = mesh = make_mesh([1, 1], start=False, environment=clock.environment)
-    await_version_3(mesh.start())
+    await_online(mesh.start())
     assert b.stop() == 0
     function(a, "LOAD", library("early", 1))
     clock.set(0)

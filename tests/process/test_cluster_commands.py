@@ -10,7 +10,7 @@ from harness import await_event, free_port
 from installation import install, replace
 from modes import await_settled, call
 from support.failover import await_master
-from support.membership import await_version_4
+from support.membership import await_online
 
 CONFIG = "[server]\ntcp-backlog = 100\n"
 
@@ -35,7 +35,7 @@ def failure(node, *words):
 
 def test_config_set_changes_every_member(make_mesh):
     a, b, c = mesh = make_mesh([1, 1, 1], relayed=True, config=CONFIG, replicate_users="yes", loglevel="debug")
-    await_version_4(mesh)
+    await_online(mesh)
     mesh.partition([a, b], [b, c])
     await_event("node 2 relays", lambda: a.peer(3).get("state") == c.peer(1).get("state") == "relayed", every=0.02)
     assert a.ctl("cluster", "config", "set", "timeout", "300", "save", "", "requirepass", "two words") == \
@@ -49,7 +49,7 @@ def test_config_set_changes_every_member(make_mesh):
 
 def test_config_set_changes_nothing_if_a_member_would_refuse(make_mesh):
     a, b = mesh = make_mesh([1, 1])
-    await_version_4(mesh)
+    await_online(mesh)
     for name, value, reason in [("no-such", "1", "is not a setting"), ("maxmemory", "much", "maxmemory"), ("shards", "3", "needs a restart"),
                                 ("requirepass", "x", "replicate-users"), ("protected-mode", "no", "on each member"),
                                 ("cluster-secret", "x", "on each member"), ("TLS-AUTH-CLIENTS", "no", "on each member")]:
@@ -66,7 +66,7 @@ def test_config_set_changes_nothing_if_a_member_would_refuse(make_mesh):
 @pytest.mark.parametrize("mode", [{"writers": "primary"}, {"consistency": "strong"}], ids=["primary", "strong"])
 def test_restart_applies_new_settings_and_takes_the_primary_last(make_mesh, mode):
     mesh = make_mesh([1, 1, 1], config=CONFIG, shutdown_timeout=30, down_after_milliseconds=120000, **mode)
-    await_version_4(mesh)
+    await_online(mesh)
     primary, before = await_master(mesh), run_ids(mesh)
     primary.redis.set("key", "kept")
     for node in mesh:
@@ -81,7 +81,7 @@ def test_restart_applies_new_settings_and_takes_the_primary_last(make_mesh, mode
 
 def test_restart_warns_if_nobody_can_take_over(make_mesh):
     mesh = make_mesh([1, 1], config=CONFIG, writers="primary", replica_priority=0)
-    await_version_4(mesh)
+    await_online(mesh)
     primary = await_master(mesh)
     done = primary.ctl("cluster", "restart", "--timeout", "60", check=False)
     assert done.returncode == 0 and done.stderr.count(f"writes stop while node {primary.node_id} restarts") == 1
@@ -90,7 +90,7 @@ def test_restart_warns_if_nobody_can_take_over(make_mesh):
 
 def test_priority_0_is_named_where_it_prevents_a_partitions_failover(make_mesh):
     barred, other, lost = mesh = make_mesh([1, 1, 1], config=CONFIG, replication_factor=2)
-    await_version_4(mesh)
+    await_online(mesh)
     barred.redis.config_set("replica-priority", 0)
 
     def await_health(node, *texts):
@@ -140,7 +140,7 @@ def test_restart_stops_at_the_first_failure(make_mesh, tmp_path):
     a, b = mesh = make_mesh([1, 1], start=False, config=CONFIG)
     a.programs = install(tmp_path / "programs")
     mesh.start()
-    await_version_4(mesh)
+    await_online(mesh)
     before = run_ids(mesh)
     edit(b, "[server]\nno-such = 1\n")
     assert re.match("node 2: restart refused.*no-such.*restarted: no node", failure(a, "restart"), re.S)

@@ -14,7 +14,7 @@ from cluster import contents
 from harness import BIN, await_event, free_port, long_or_short, resp
 from modes import await_settled, read
 from support.failover import await_master
-from support.membership import await_version_4
+from support.membership import await_online
 
 EMPTY_RDB = b"REDIS0009\xff" + bytes(8)
 PATIENT = {"down_after_milliseconds": 120000}  # so that a loaded machine causes no failover
@@ -110,7 +110,7 @@ def test_a_handover_repeats_and_loses_no_command(make_mesh, start_import, tmp_pa
     mesh = make_mesh([2, 1, 1], start=False, **options, **PATIENT)
     for node in mesh:
         node.settings["tls_port"] = free_port() if "tls" in mode else 0
-    await_version_4(mesh.start())
+    await_online(mesh.start())
     first = await_master(mesh)
     source = start_import(next(node for node in mesh if node is not first))
     source.write("SELECT 3", "SET extended v PXAT 1", "SET expired v PXAT 1", "MULTI", "INCR n", "SELECT 4", "INCR n")
@@ -135,7 +135,7 @@ def test_a_handover_repeats_and_loses_no_command(make_mesh, start_import, tmp_pa
 
 def test_a_failover_and_the_return_of_the_old_primary(make_mesh, start_import):
     mesh = make_mesh([1, 1, 1], relayed=True, writers="primary", appendfsync="always")
-    await_version_4(mesh)
+    await_online(mesh)
     old = await_master(mesh)
     others = [node for node in mesh if node is not old]
     source = start_import(old)
@@ -161,7 +161,7 @@ def test_a_failover_and_the_return_of_the_old_primary(make_mesh, start_import):
 @pytest.mark.parametrize("remedy", ["empty", "import"])
 def test_the_end_before_the_old_primary_returns_is_no_success(make_mesh, start_import, remedy):
     mesh = make_mesh([1, 1, 1], writers="primary")
-    await_version_4(mesh)
+    await_online(mesh)
     source = start_import(mesh[0])
     source.write("INCR n")
     source.await_applied()
@@ -183,7 +183,7 @@ def test_the_end_before_the_old_primary_returns_is_no_success(make_mesh, start_i
 @pytest.mark.parametrize("way", ["command", *long_or_short(["queued script", "import"], [])])
 def test_the_writes_of_others_are_not_flushed(make_mesh, start_import, tmp_path, way):
     mesh = make_mesh([1, 1], writers="primary", **PATIENT)
-    await_version_4(mesh)
+    await_online(mesh)
     first = await_master(mesh)
     source = start_import(first, *([] if way == "import" else ["--db", "0"]))
     source.await_applied()
@@ -210,7 +210,7 @@ def test_the_writes_of_others_are_not_flushed(make_mesh, start_import, tmp_path,
 @pytest.mark.parametrize("options", [{}, {"replication_factor": 2}], ids=str)
 def test_clients_write_only_after_the_import(make_mesh, start_import, options):
     mesh = make_mesh([1, 1], writers="primary", **options, **PATIENT)
-    await_version_4(mesh)
+    await_online(mesh)
     await_settled(mesh)
     keys = [f"k{i}" for i in range(20)]
     source = start_import(mesh[0])
@@ -261,7 +261,7 @@ def test_a_refused_swapdb_ends_the_import(make_mesh, start_import, options, comm
 
 def test_a_write_during_the_second_flush_is_kept(make_mesh, start_import):
     mesh = make_mesh([1, 1], writers="primary", **PATIENT)
-    await_version_4(mesh)
+    await_online(mesh)
     node = await_master(mesh)
     source = start_import(node, "--db", "1")
     source.await_applied()
@@ -283,7 +283,7 @@ def test_a_write_during_the_second_flush_is_kept(make_mesh, start_import):
     (resp("APPEND", "a", "x"), resp("APPEND", "b", "y"), True)], ids=["rdb", "aof"])
 def test_a_file_import_follows_a_handover(make_mesh, head, tail, suspends_expiry):
     mesh = make_mesh([1, 1], writers="primary", **PATIENT)
-    await_version_4(mesh)
+    await_online(mesh)
     first = await_master(mesh)
     with subprocess.Popen([BIN / "bulkheadctl", "--dir", first.directory, "import", "-"], stdin=subprocess.PIPE, bufsize=0) as importer:
         importer.stdin.write(head)
@@ -296,7 +296,7 @@ def test_a_file_import_follows_a_handover(make_mesh, head, tail, suspends_expiry
 
 def test_a_live_import_ends_when_the_mode_changes(make_mesh, start_import):
     a, _ = mesh = make_mesh([1, 1], cluster_enabled="yes", writers="any")
-    await_version_4(mesh)
+    await_online(mesh)
     source = start_import(a)
     writes = [f"SET {i} v" for i in range(100)]
     source.write(*writes)
@@ -311,7 +311,7 @@ def test_a_live_import_ends_when_the_mode_changes(make_mesh, start_import):
 
 def start_partitioned(make_mesh, **options):
     mesh = make_mesh([2, 1, 1], writers="primary", **options)
-    await_version_4(mesh)
+    await_online(mesh)
     await_settled(mesh)
     await_event("all copies are complete", lambda: not any(
         node.cluster_status().get("under_replicated_partitions") for node in mesh), every=0.05)

@@ -6,6 +6,7 @@ from harness import await_event
 from modes import MODES
 from support.failover import primary_of
 from support.functions import library, results
+from support.membership import await_online
 from support.processes import frozen
 from support.users import accepts
 
@@ -16,7 +17,7 @@ SETUSER = ("ACL", "SETUSER", "app", "on", ">pw")
 def start(make_mesh, shards, **settings):
     """Returns a node that takes writes, and the others."""
     mesh = make_mesh(shards, replicate_users="yes", **settings)
-    await_event("version 4 is in use", lambda: all(node.cluster_status()["protocol"] >= 4 for node in mesh), every=0.02)
+    await_online(mesh)
     writer = mesh[0] if settings.get("writers", "any") == "any" and settings.get("consistency") != "strong" else primary_of(mesh)
     return writer, *(node for node in mesh if node is not writer)
 

@@ -136,8 +136,8 @@ def test_each_primary_continues_the_filters(make_mesh, mode):
                 assert primary.stop() == 0
 
 
-def test_a_member_without_peers_takes_filters_and_raises_its_version(make_mesh):
-    node, = make_mesh([1])
-    assert node.cluster_status()["protocol"] == 2
-    assert node.redis.execute_command("BF.ADD", "k", "a") == 1
-    await_event("older nodes are refused", lambda: node.cluster_status()["protocol"] == 4, every=0.02)
+def test_a_first_peer_gets_the_filters_of_a_lone_member(make_mesh):
+    first, second = make_mesh([1, 1], start=False)
+    assert first.start().redis.execute_command("BF.ADD", "k", "a") == 1
+    second.start()
+    await_event("the filter arrives", lambda: second.redis.execute_command("BF.EXISTS", "k", "a") == 1, every=0.02)

@@ -12,6 +12,7 @@ import cluster
 import harness
 from harness import await_event
 from support.failover import primary_of
+from support.membership import await_online
 
 MIB = 1 << 20
 # {i} is new in each use and {o} an earlier {i}; {k} is one of a few keys, {n} a number, {v} 200 bytes.
@@ -33,10 +34,6 @@ def dataset(node):
 
 def conditions(node):
     return {c["condition"] for c in node.status()["conditions"]}
-
-
-def await_version_3(mesh):
-    await_event("version 3 is in use", lambda: all(n.cluster_status()["protocol"] >= 3 for n in mesh), every=0.02)
 
 
 def run_all(node, commands):
@@ -77,7 +74,7 @@ def test_churn_holds_memory_flat_and_the_member_converges(make_mesh, writers):
     """20 minutes with BULKHEAD_LONG=1, where only the growth of the data ends the wait."""
     hold = {} if harness.IS_LONG else {"peer_expire_hold": 1}
     mesh = make_mesh([2, 1, 2], writers=writers, peer_backlog_size="256kb", **hold)
-    await_version_3(mesh)
+    await_online(mesh)
     first = primary_of(mesh) if writers == "primary" else mesh[0]
     second, down = (node for node in mesh if node is not first)
     survivors = [first, second]

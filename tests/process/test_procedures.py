@@ -18,6 +18,7 @@ import mixed_data
 from cluster import Mesh
 from memory_watch import MemoryWatch
 from prefetching_queue import QUEUE, Queue
+from support.membership import await_online
 
 DATA_MB = int(os.environ.get("BULKHEAD_DATA_MB") or harness.long_or_short(1024, 12))
 SHAPE = os.environ.get("BULKHEAD_DATA_SHAPE")
@@ -87,12 +88,12 @@ def copy_wal(source, node):
 
 def prepare(node, peer=None):
     """Yields a stopped node whose data is in checkpoints, and the digests of that data. A member meets `peer` first,
-    because it uses the oldest peer protocol until it has met one."""
+    because until it has met one, it keeps no records of libraries and pending entries."""
     try:
         node.start()
         if peer:
             start(peer)
-            await_event("the protocol is agreed", lambda: node.cluster_status()["protocol"] > 2)
+            await_online([node, peer])
             leave(peer)
             primary_of([node])
         if SHAPE:

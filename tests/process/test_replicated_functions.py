@@ -4,7 +4,7 @@ import redis
 
 from harness import await_event
 from support.functions import await_result, function, library
-from support.membership import await_version_3
+from support.membership import await_online
 
 
 def test_every_change_reaches_every_shard(make_mesh):
@@ -28,7 +28,7 @@ def test_every_change_reaches_every_shard(make_mesh):
 
 def test_setting_up_every_node_keeps_working(make_mesh):
     a, b = mesh = make_mesh([1, 2])
-    await_version_3(mesh)
+    await_online(mesh)
     function(a, "LOAD", library("f", 1))
     await_result(mesh, "f", 1)
     assert function(b, "LOAD", library("f", 1)) == b"f"
@@ -61,7 +61,7 @@ def test_returning_node_brings_no_deleted_library_back(make_mesh):
 def test_node_that_joins_has_the_libraries_before_its_slots(make_mesh):
     a, b, c = make_mesh([1, 1, 2], start=False, replication_factor=1)
     a.settings["peers"] = b.settings["peers"] = f"{a.peer_address} {b.peer_address}"
-    await_version_3([a.start(), b.start()])
+    await_online([a.start(), b.start()])
     a.await_catch_up()
     function(a, "LOAD", library("f", 1))
     await_event("the peer has it", lambda: function(b, "LIST"))
@@ -78,7 +78,8 @@ def test_libraries_replicate_with_an_older_release(make_mesh, released):
     old, new = mesh = make_mesh([1, 1], start=False)
     old.programs = released
     new.settings["replicate_users"] = "yes"
-    await_version_3(mesh.start())
+    await_online(mesh.start())
+    await_event("the old node has adopted the version", lambda: old.cluster_status()["protocol"] == 4, every=0.02)
     for loader, remover in (old, new), (new, old):
         function(loader, "LOAD", library("f", loader.node_id))
         assert loader.redis.wait(1, 60000) == 1

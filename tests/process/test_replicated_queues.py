@@ -2,6 +2,7 @@
 from concurrent.futures import ThreadPoolExecutor
 
 from harness import await_event
+from support.membership import await_online
 from support.streams import add, groups, read_new
 
 
@@ -92,7 +93,7 @@ def test_idempotency_and_released_entries_reach_a_new_node(make_mesh):
     a, b, c = mesh = make_mesh([2, 1, 1], start=False)
     a.start()
     b.start()
-    await_event("version 3 is in use", lambda: a.cluster_status()["protocol"] >= 3, every=0.02)
+    await_online([a, b])
     a.redis.xgroup_create("s", "g", 0, mkstream=True)
     add(a.redis, "s", 1)
     read_new(a.redis, "s")

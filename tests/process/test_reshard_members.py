@@ -14,6 +14,7 @@ from harness import await_event
 from modes import await_settled
 from resharding import begin_and_stop, note_count, outcome, reshard
 from support.blocking import await_blocked
+from support.membership import await_online
 from support.wires import wire
 
 MODES = {"eventual": {}, "causal": {"consistency": "causal"}, "primary": {"writers": "primary"}}
@@ -118,8 +119,7 @@ def test_every_subscriber_gets_every_message_once(make_mesh, mode):
     mesh = make_mesh((1, 1, 1), **MODES.get(mode, {"consistency": mode}))
     source = await_event("a node takes writes", lambda: next((node for node in mesh if accepts(node, "n")), None))
     await_settled(mesh)
-    for node in mesh:
-        await_event("the newest protocol is in use", lambda n=node: n.cluster_status()["protocol"] >= 4)
+    await_online(mesh)
     other, client, subscribers = mesh[mesh.index(source) - 1], wire(source), [wire(node) for node in mesh]
     assert client("INCR", "n") == 1 and client("WAIT", 2, 50000) == 2
     for subscriber in subscribers:

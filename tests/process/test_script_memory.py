@@ -1,6 +1,7 @@
 """Loaded scripts and function libraries count against node-memory, and return their memory when they are removed."""
 import pytest
 from harness import await_event
+from support.membership import await_online
 from support.memory import KIB_TEXT, LIMIT, MIB, OOM_NODE, Node, staying_below
 from support.replies import answer_of
 
@@ -103,7 +104,7 @@ def test_a_removed_library_returns_its_variables(make_cluster):
 
 def test_a_flush_on_a_peer_returns_the_variables(make_mesh):
     a, b = make_mesh([2, 2])
-    await_event("the cluster uses version 3", lambda: a.cluster_status()["protocol"] >= 3, every=0.02)
+    await_online([a, b])
     a.redis.function_load(hoarder("big"))
     await_event("the library arrives", lambda: all(answer_of(b.redis, "FCALL", "big", 1, key, 1) != "Function not found"
                                                    for key in ("{a}", "{b}")), every=0.02)

@@ -535,11 +535,10 @@ def test_a_replication_factor_refuses_indexes(make_mesh):
     await_event("the reason is given", lambda: "replication-factor" in str(Client(node).many([HASHES])), every=0.05)
 
 
-def test_a_standalone_node_brings_its_indexes_and_their_protocol_version(make_mesh):
+def test_a_standalone_node_brings_its_indexes(make_mesh):
     pair = Pair(make_mesh)
     assert Client(pair.node.start()).many([HASHES, "HSET d:1 n 1"]) == ["OK", 1] and pair.node.stop() == 0
-    member = pair.as_member().start()
-    await_event("older peers would be refused", lambda: "now uses peer protocol version 4" in member.log())
+    pair.as_member().start()
     copy = await_index(pair.peer.start(), "h")
     pair.mesh.await_converged()
     assert copy.find() == {"d:1": {"n": "1"}}

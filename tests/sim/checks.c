@@ -42,7 +42,7 @@ static struct worker *worker_for(struct node *n, const struct write *write)
 static bool is_unknown_to(const struct node *n, const struct node *other)
 {
 	static struct member_table table;
-	if (!membership_decode(slice_of_buf(&n->members.on_disk), &table))
+	if (!membership_read(n, &table))
 		return false;
 	for (const struct member *row = table.row; row < table.row + table.rows; row++) {
 		if (row->node_id == other->id)
@@ -315,10 +315,6 @@ void check_node(struct node *n)
 		if (gate_has(w->h.sh.page, GATE_MERGING))
 			return; /* no client can look */
 	}
-	EACH_WORKER (w, n)
-		sim_require(n->protocol_max != PEER_VERSION_OLDEST ||
-				    !replicated_uses_version_3(&w->h.sh),
-			    "node %u runs an old release, and got data of version 3", n->id);
 	for (unsigned i = 0; i < sim.writes; i++) {
 		const struct write *write = &sim.write[i];
 		bool has = node_has(n, i);
@@ -505,8 +501,7 @@ static void delete_key(struct worker *w, unsigned db, const struct key *k)
 static bool is_of_lost_disk(const struct node *origin, const struct span *s)
 {
 	static struct member_table table;
-	return origin->was_emptied &&
-	       membership_decode(slice_of_buf(&origin->members.on_disk), &table) &&
+	return origin->was_emptied && membership_read(origin, &table) &&
 	       s->epoch_start_ms < table.incarnation;
 }
 

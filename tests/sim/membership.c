@@ -43,6 +43,21 @@ void membership_erase(struct node *n)
 	f->is_joining = f->is_doomed;
 }
 
+bool membership_read(const struct node *n, struct member_table *ret)
+{
+	char next[32];
+	const size_t len = (size_t)snprintf(next, sizeof(next), "protocol %d", NEXT_VERSION);
+	struct buf text = { 0 };
+	buf_append(&text, n->members.on_disk.data, n->members.on_disk.len);
+	char *line = text.len > 0 ? memmem(text.data, text.len, next, len) : NULL;
+	if (line != NULL)
+		line[len - 1]--;
+	const bool is_valid = membership_decode(slice_of_buf(&text), ret);
+	ret->protocol += line != NULL;
+	buf_free(&text);
+	return is_valid;
+}
+
 const struct member_table *membership_load(struct node *n)
 {
 	static struct member_table table;
@@ -50,7 +65,7 @@ const struct member_table *membership_load(struct node *n)
 	memset(&table, 0, sizeof(table));
 	table.incarnation = f->incarnation;
 	if (f->on_disk.len > 0)
-		BH_ASSERT(membership_decode(slice_of_buf(&f->on_disk), &table));
+		BH_ASSERT(membership_read(n, &table));
 	if (f->is_copy)
 		table.vote_state.recovery = RECOVERING_VOTES;
 	f->is_read_only = table.is_read_only;

@@ -81,6 +81,9 @@ struct member_file {
 	uint64_t leave_us, left_us; /* of the last command, and of the last completion */
 };
 
+/* Of the peer protocol: that of an imagined later release, which adds nothing. */
+enum { NEXT_VERSION = PEER_VERSION + 1 };
+
 struct node {
 	unsigned index, id, shards;
 	const char *cluster_name;
@@ -88,7 +91,7 @@ struct node {
 	bool lists_all_by_name; /* and the name "*", which has the addresses of all nodes */
 	bool has_partial_list;  /* now or earlier */
 	bool fsyncs_always, merge_data;
-	unsigned protocol_max; /* not 0: it keeps the cluster at that version */
+	unsigned protocol_max; /* 0, or NEXT_VERSION */
 	_Atomic uint64_t escrow_key_bound;
 	uint64_t backlog_bytes;
 	uint64_t memory_bytes; /* node-memory; 0: no limit */
@@ -330,6 +333,8 @@ unsigned node_index(const char *address);
 const struct mesh_status *node_status(const struct node *n);
 /* The node gets an empty data directory. */
 void membership_erase(struct node *n);
+/* Decodes the node's member file, which may name NEXT_VERSION. */
+bool membership_read(const struct node *n, struct member_table *ret);
 const struct member_table *membership_load(struct node *n);
 /* Saves the table, after a step of the mesh. */
 void membership_step(struct node *n);

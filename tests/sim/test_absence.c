@@ -287,27 +287,6 @@ static void a_former_primary_undoes_nothing(void)
 	sim_finish();
 }
 
-static void an_older_member_keeps_its_history(void)
-{
-	describe();
-	c->protocol_max = PEER_VERSION_OLDEST;
-	sim_start();
-	sim_run(4 * SECOND);
-	run(a, "SETBIT @bits 0 0", 0);
-	increment_all(c, 40);
-	isolate(c);
-	run(c, "SETBIT @bits 1 1", 0);
-	run(a, "SETBIT @bits 1 0", 0);
-	run(a, "DEL @n @h @z", 0);
-	increment_all(c, 1);
-	run_short_of_memory(GIVE_UP_US);
-	sim_require(hidden_keys(a, HIDDEN_PATCHES) == 1, "ranges were dropped");
-	heal();
-	expect("GETBIT @bits 1", "0");
-	expect_all("1");
-	sim_finish();
-}
-
 /* ---- expiry ---- */
 
 static void keys_expire_in_time_without_the_member(void)
@@ -378,7 +357,6 @@ static void (*const cases[])(void) = {
 	both_sides_keep_their_changes,
 	both_sides_agree_on_the_same_bytes,
 	a_former_primary_undoes_nothing,
-	an_older_member_keeps_its_history,
 	keys_expire_in_time_without_the_member,
 	a_clock_that_jumps_and_returns_delays_nothing,
 	stamps_follow_a_step_of_all_clocks,

@@ -126,7 +126,7 @@ END_TEST
 
 static void upgrade(struct node *n)
 {
-	n->protocol_max = 0;
+	n->protocol_max = NEXT_VERSION;
 	node_kill_gossip(n, 0);
 	sim_run(3 * SECOND);
 }
@@ -135,33 +135,31 @@ static void assert_version(struct node *n, unsigned version)
 {
 	ck_assert_uint_eq(node_status(n)->protocol, version);
 	EACH_WORKER (w, n)
-		ck_assert(replicated_uses_version_3(&w->h.sh) == (version >= PEER_VERSION_3));
+		ck_assert(replicated_uses_version_3(&w->h.sh));
 }
 
 START_TEST(test_members_new_version_begins_when_the_last_member_speaks_it)
 {
 	sim_init(1, 3);
-	EACH_NODE (n)
-		n->protocol_max = PEER_VERSION_OLDEST;
 	sim_start();
 	sim_run(SECOND);
 	upgrade(a);
 	unsigned write = workload_increment(a, 0);
 	isolate(c);
 	upgrade(b);
-	assert_version(a, PEER_VERSION_OLDEST);
+	assert_version(a, PEER_VERSION);
 	faults_heal();
 	sim_run(3 * SECOND);
 	ck_assert(node_has(c, write));
-	assert_version(b, PEER_VERSION_OLDEST);
+	assert_version(b, PEER_VERSION);
 	upgrade(c);
 	EACH_NODE (n)
-		assert_version(n, PEER_VERSION);
+		assert_version(n, NEXT_VERSION);
 
 	isolate(a);
 	disk_power_off(a, LOSE_NOTHING, 0);
 	sim_run(SECOND);
-	assert_version(a, PEER_VERSION);
+	assert_version(a, NEXT_VERSION);
 	sim_heal_and_finish();
 }
 END_TEST
@@ -169,16 +167,16 @@ END_TEST
 START_TEST(test_members_new_version_begins_when_an_old_member_is_forgotten)
 {
 	sim_init(1, 3);
-	c->protocol_max = PEER_VERSION_OLDEST;
+	a->protocol_max = b->protocol_max = NEXT_VERSION;
 	sim_start();
 	sim_run(SECOND);
 	disk_power_off(c, LOSE_NOTHING, 1000 * SECOND);
 	sim_run(5 * SECOND);
-	assert_version(a, PEER_VERSION_OLDEST);
+	assert_version(a, PEER_VERSION);
 	ck_assert(await_command(a, "forget 3", 0) == MESH_DONE);
 	sim_run(3 * SECOND);
-	assert_version(a, PEER_VERSION);
-	assert_version(b, PEER_VERSION);
+	assert_version(a, NEXT_VERSION);
+	assert_version(b, NEXT_VERSION);
 	sim_finish();
 }
 END_TEST
@@ -187,7 +185,7 @@ END_TEST
 START_TEST(test_members_pending_entries_are_shared_after_resharding)
 {
 	sim_init(1, 2);
-	a->protocol_max = b->protocol_max = PEER_VERSION_OLDEST;
+	b->resume_us = NEVER;
 	sim_start();
 	disk_reshard(a, 2, 0);
 	sim_run(SECOND);
@@ -197,8 +195,8 @@ START_TEST(test_members_pending_entries_are_shared_after_resharding)
 		(void)workload_command(a, tag, "XREADGROUP GROUP g c STREAMS @jobs >", 0);
 	}
 	worker_kill(&a->worker[0], 3600 * SECOND);
-	upgrade(a);
-	upgrade(b);
+	b->resume_us = 0;
+	sim_run(6 * SECOND);
 	ck_assert(!replicated_uses_version_3(&a->worker[0].h.sh));
 	ck_assert(replicated_membership(&a->worker[1].h.sh) & MEMBERSHIP_GROUPS_SHARED);
 	disk_reshard(a, 1, 0);
@@ -213,7 +211,7 @@ END_TEST
 START_TEST(test_members_a_long_pending_list_is_shared_in_pieces)
 {
 	sim_init(1, 2);
-	a->protocol_max = b->protocol_max = PEER_VERSION_OLDEST;
+	b->resume_us = NEVER;
 	sim_start();
 	sim_run(SECOND);
 	(void)workload_command(a, 0, "XGROUP CREATE @jobs g 0 MKSTREAM", 0);
@@ -223,10 +221,8 @@ START_TEST(test_members_a_long_pending_list_is_shared_in_pieces)
 		(void)workload_command(a, 0, "XREADGROUP GROUP g c COUNT 99 STREAMS @jobs >", 0);
 		sim_run(10 * MS);
 	}
-	upgrade(a);
 	const struct shard *sh = &node_worker(a, sim.tag[0].partition)->h.sh;
-	b->protocol_max = 0;
-	node_kill_gossip(b, 0);
+	b->resume_us = 0;
 	while (!replicated_uses_version_3(sh))
 		sim_run(MS / 10);
 	ck_assert(replicated_has_local_groups(sh));
@@ -245,14 +241,15 @@ END_TEST
 START_TEST(test_members_outdated_node_is_refused_until_it_is_upgraded)
 {
 	start(3, 2);
-	assert_version(a, PEER_VERSION);
-	c->protocol_max = PEER_VERSION_OLDEST;
+	upgrade(a);
+	upgrade(b);
+	assert_version(a, NEXT_VERSION);
 	c->resume_us = 0;
 	sim_run(SECOND);
 	unsigned write = workload_increment(c, 0);
 	sim_run(SECOND);
-	assert_contains(node_status(a)->last_rejection, "speaks only version 2; upgrade that node");
-	ck_assert(has_logged(c, "unsupported peer protocol version 4"));
+	assert_contains(node_status(a)->last_rejection, "speaks only version 4; upgrade that node");
+	ck_assert(has_logged(c, "unsupported peer protocol version 5"));
 	ck_assert_str_eq(state_of(a, c), "absent");
 	upgrade(c);
 	ck_assert(node_has(b, write));
@@ -263,12 +260,12 @@ END_TEST
 START_TEST(test_members_new_node_joins_an_old_cluster)
 {
 	sim_init(1, 3);
-	a->protocol_max = b->protocol_max = PEER_VERSION_OLDEST;
+	c->protocol_max = NEXT_VERSION;
 	a->resume_us = b->resume_us = 2 * SECOND;
 	sim_start();
 	sim_run(5 * SECOND);
 	ck_assert_str_eq(state_of(c, a), "online");
-	assert_version(c, PEER_VERSION_OLDEST);
+	assert_version(c, PEER_VERSION);
 	sim_heal_and_finish();
 }
 END_TEST
@@ -556,19 +553,11 @@ START_TEST(test_members_forgotten_while_the_id_spreads_learns_of_it)
 }
 END_TEST
 
-START_TEST(test_members_get_one_id_in_an_upgrade)
+START_TEST(test_members_get_one_id_while_gossip_restarts)
 {
 	for (uint64_t seed = 1; seed <= 20; seed++) {
 		sim_init(seed, 4);
-		EACH_NODE (n)
-			n->protocol_max = PEER_VERSION_OLDEST;
 		sim_start();
-		EACH_NODE (n) {
-			sim_run(SECOND);
-			ck_assert_uint_eq(id_of(a), 0);
-			n->protocol_max = 0;
-			node_kill_gossip(n, 0);
-		}
 		for (unsigned i = 0; i < 8; i++) {
 			sim_run(below(400 * MS));
 			node_kill_gossip(&sim.node[below(4)], 0);
@@ -895,7 +884,7 @@ int main(void)
 		TEST_SLOW(test_members_new_node_does_not_bridge_two_clusters),
 		TEST_SLOW(test_members_that_first_meet_in_two_groups_get_one_id),
 		TEST_SLOW(test_members_forgotten_while_the_id_spreads_learns_of_it),
-		TEST_SLOW(test_members_get_one_id_in_an_upgrade),
+		TEST_SLOW(test_members_get_one_id_while_gossip_restarts),
 		TEST_SLOW(test_members_leave_waits_when_its_receivers_die),
 		TEST_SLOW(test_members_leave_waits_for_a_receiver_that_cannot_merge),
 		TEST_SLOW(test_members_leave_during_a_handshake_is_no_error),

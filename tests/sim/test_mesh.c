@@ -403,16 +403,14 @@ END_TEST
 
 static bool is_state_sent(void)
 {
-	return row(a, "b")->states_sent > 0;
+	return row(a, "b")->bytes_sent > 256 << 10;
 }
 
-/* Runs until a is sending b a whole state of that size, as in version 2, at 256 KiB per
- * `latency_us`. */
+/* Runs until a is sending b a state of that size. */
 static void begin_state_sync(unsigned megabytes, uint64_t latency_us)
 {
 	sim_init(1, 2);
 	sim.latency_us = latency_us;
-	a->protocol_max = PEER_VERSION_OLDEST;
 	a->backlog_bytes = 4 << 20;
 	b->resume_us = NEVER;
 	start();
@@ -454,8 +452,11 @@ END_TEST
 START_TEST(test_mesh_repeated_state_sync_is_reported)
 {
 	begin_state_sync(4, 100 * MS);
-	for (unsigned i = 0; i < 5; i++)
-		write_bulk(a, FIRST_TAG);
+	for (unsigned burst = 0; burst < 100 && row(b, "a")->last_error[0] == '\0'; burst++) {
+		for (unsigned i = 0; i < 5; i++)
+			write_bulk(a, FIRST_TAG);
+		sim_run((100 + burst * 20) * MS);
+	}
 	check_convergence();
 	assert_row(b, "a", "online", "raise peer-backlog-size");
 	sim_finish();

@@ -18,34 +18,16 @@
 
 enum { SEEDS = 50, LONG_SEEDS = 10000, BURSTS = 50, LONG_LIMIT_S = 4 * 3600 };
 
-enum { CAUSAL_EVERY = 5, SHORT_WAIT_EVERY = 20 }; /* seeds */
+enum { CAUSAL_EVERY = 5, SHORT_WAIT_EVERY = 10 }; /* seeds */
 static bool checks_eventual_mode;
 
 enum { ABSENCE_EVERY = 11, BURSTS_PER_ABSENCE = 20 }; /* seeds; bursts */
-
-enum { UPGRADE_EVERY = 7, BURSTS_PER_UPGRADE = 5 }; /* seeds; bursts */
-
-static void upgrade_next(unsigned burst)
-{
-	struct node *n = &sim.node[burst / BURSTS_PER_UPGRADE];
-	if (burst % BURSTS_PER_UPGRADE != BURSTS_PER_UPGRADE - 1 || n->protocol_max == 0)
-		return;
-	sim_trace("node %u is upgraded", n->id);
-	n->protocol_max = 0;
-	node_kill_gossip(n, n->resume_us > sim.now_us ? n->resume_us - sim.now_us : 0);
-}
 
 /* Seeds from here to twice as much also write filters. */
 #define FILTER_SEEDS_FROM 10000000000ull
 
 /* Seeds from here on also set clocks back at power failures. */
 #define CLOCK_SEEDS_FROM (2 * FILTER_SEEDS_FROM)
-
-static void begin_filters(void)
-{
-	sim_run(3 * SECOND); /* until the cluster uses version 4 */
-	sim.has_filters = true;
-}
 
 static uint64_t run_seed(uint64_t seed)
 {
@@ -59,12 +41,9 @@ static uint64_t run_seed(uint64_t seed)
 		causal_enable_randomly();
 	if (sim.consistency_wait_ms > 5000 && seed % SHORT_WAIT_EVERY == 0)
 		sim.consistency_wait_ms = 200; /* so that a short series has some that end */
-	EACH_NODE (n)
-		n->protocol_max = seed % UPGRADE_EVERY == 0 ? PEER_VERSION_OLDEST : 0;
 	sim.piece_bytes = seed % 4 == 1 ? 0 : 32u << seed % 5;
 	sim_start();
-	if (seed >= FILTER_SEEDS_FROM && seed < FILTER_SEEDS_FROM * 2 && seed % UPGRADE_EVERY != 0)
-		begin_filters();
+	sim.has_filters = seed >= FILTER_SEEDS_FROM && seed < FILTER_SEEDS_FROM * 2;
 	unsigned calm = 2 + below(4), pace_ms = one_in(8) ? 600 : 120;
 	for (unsigned burst = 0; burst < BURSTS; burst++) {
 		sim_run(below(one_in(3) ? 3 : pace_ms) * MS);
@@ -76,7 +55,6 @@ static uint64_t run_seed(uint64_t seed)
 		}
 		if (seed % 3 == 0 && one_in(8))
 			membership_inject();
-		upgrade_next(burst);
 		if ((seed % ABSENCE_EVERY == 3 || getenv("ABSENCE_SIM") != NULL) &&
 		    burst % BURSTS_PER_ABSENCE == BURSTS_PER_ABSENCE - 1)
 			faults_long_absence();

@@ -74,20 +74,11 @@ class Pair:
         assert self.node.process.wait(60) == 78 and message in self.node.log()
 
 
-def await_version_4(mesh):
-    await_event("the cluster uses version 4", lambda: all(n.cluster_status()["protocol"] >= 4 for n in mesh), every=0.02)
-
-
 def await_formed(nodes):
     """A node's stamps start 500 ms ahead. Writes within that time do not show which node's data is more recent."""
     lead_ends = time.time() + 0.51
     await_event("stamps follow the clock", lambda: time.time() > lead_ends, every=0.05)
     await_event("the cluster has an id", lambda: all(node.cluster_status()["cluster_id"] for node in nodes), every=0.02)
-
-
-def await_version_3(nodes):
-    for node in nodes:
-        await_event("the cluster uses version 3", lambda: node.cluster_status()["protocol"] >= 3, every=0.02)
 
 
 def await_online(nodes):

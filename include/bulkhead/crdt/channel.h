@@ -9,7 +9,8 @@
 
 #include "bulkhead/crdt/wire.h"
 
-/* The versions of the peer protocol, with its deltas and states, that this release speaks. */
+/* The versions of the peer protocol, with its deltas and states. A cluster uses at least version 4.
+ * The older ones occur in stored data, and in the handshake of a new node of release 0.4.0. */
 enum { PEER_VERSION_OLDEST = 2, PEER_VERSION_3, PEER_VERSION_4, PEER_VERSION = PEER_VERSION_4 };
 
 /* Longest state that is sent whole, and longest message. */
@@ -105,7 +106,7 @@ enum worker_message {
 	WORKER_AUDIT,
 	WORKER_AUDITED,
 
-	/* To the worker: version u8. The cluster uses it from now on. */
+	/* To the worker: version u8. The node has peers, and they use it from now on. */
 	WORKER_PROTOCOL,
 	/* Either way: a notice of crdt/library.h. A worker offers what has changed when polled. */
 	WORKER_LIBRARY,

@@ -1,4 +1,4 @@
-/* State sync in pieces, from version 3 of the peer protocol on (ADR 84).
+/* State sync in pieces (ADR 84).
  *
  *   source's worker → piece → gossip → gossip → receiver's worker → staged databases → adoption
  *

@@ -94,7 +94,7 @@ struct mesh_config {
 	bool prefers_primary;    /* if the cluster is new */
 	bool has_auto_writers;   /* the operator has not chosen the mode */
 	struct partset writable; /* by the workers, under the routes that they have now */
-	/* Not 0: for tests, it announces that version as its newest, so the cluster stays there. */
+	/* Not 0: for tests, it acts as a later release, whose newest version is that. */
 	unsigned protocol_max;
 	enum mesh_catch_up catch_up; /* that the previous mesh of a running node had reached */
 	uint64_t pending_bytes;      /* that may wait for a cut in causal mode; 0: the default */

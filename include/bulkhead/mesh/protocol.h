@@ -1,9 +1,7 @@
 /* The messages between peers; docs/internals/PEER-PROTOCOL.md says how they are used.
  *
  * A message is a section (crdt/wire.h) that starts with its type, one byte. PEER_BYE and the
- * first two fields of PEER_HELLO are the same in every version. Every peer reads the messages of
- * version 4, but some features begin only once the cluster uses their version
- * (membership/version.h).
+ * first two fields of PEER_HELLO are the same in every version.
  */
 #ifndef BULKHEAD_MESH_PROTOCOL_H
 #define BULKHEAD_MESH_PROTOCOL_H
@@ -27,8 +25,8 @@ enum { PEER_HELLO_VERSION_SHIFT = 56 };
 enum peer_type {
 	/* Magic u64, version in use varint, cluster name, node id varint, instance u64, recovery
 	 * count varint, wall_ms u64, shards u8, replication factor u8, then the fields of
-	 * PEER_ORIGINS; incarnation varint, and removed_ms varint and state u8 of its own row. If
-	 * version 3 is in use, the cluster id u64, or 0. */
+	 * PEER_ORIGINS; incarnation varint, and removed_ms varint and state u8 of its own row. Unless
+	 * the version is 2, the cluster id u64, or 0. */
 	PEER_HELLO = 1,
 	/* enum peer_bye u8, cause. */
 	PEER_BYE,
@@ -50,7 +48,7 @@ enum peer_type {
 	/* Repeated: partition u8. These two enclose the batches that answer PEER_PULL. */
 	PEER_REPLAY_BEGIN,
 	PEER_REPLAY_END,
-	/* Partition u8. */
+	/* Partition u8. Only release 0.4.0 sends it, before it has saved the cluster's version. */
 	PEER_STATE_GET,
 	/* is_last u8, then the next bytes of a state. States are not interleaved. */
 	PEER_STATE_CHUNK,
@@ -84,42 +82,42 @@ enum peer_type {
 	/* A request and an answer of crdt/audit.h. */
 	PEER_AUDIT,
 	PEER_AUDITED,
-	/* Version 3. A notice of crdt/library.h. Empty: all libraries have been offered. */
+	/* A notice of crdt/library.h. Empty: all libraries have been offered. */
 	PEER_LIBRARY,
-	/* Version 3. The sender's cluster-announce-hostname, ahead of each PEER_OWNERSHIP. */
+	/* The sender's cluster-announce-hostname, ahead of each PEER_OWNERSHIP. */
 	PEER_HOSTNAME,
-	/* Version 3. The version of the mode varint, enum mesh_writers u8, flags u8 (from the
-	 * lowest bit: has primaries, cluster mode, has resigned, is restarting; since version 4:
-	 * has replica-priority 0, is not announced, has a priority). With the last, that priority
-	 * varint. With primaries: its sentinel-port varint; the partitions that the sender is ready
-	 * to lead and those that it may be writing; its request's number, from and to as varints;
-	 * the ids that it suspects, ended by 0; then repeated: first and last partition u8, term
-	 * varint, node id varint, reason u8 (plus 128 if the sending process wrote the record),
-	 * since_ms varint, instance u64. */
+	/* The version of the mode varint, enum mesh_writers u8, flags u8 (from the lowest bit: has
+	 * primaries, cluster mode, has resigned, is restarting, has replica-priority 0, is not
+	 * announced, has a priority, is resharding). If it has one, that priority varint. With
+	 * primaries: its sentinel-port varint; the partitions that the sender is ready to lead and
+	 * those that it may be writing; its request's number, from and to as varints; the ids that
+	 * it suspects, ended by 0; then repeated: first and last partition u8, term varint, node id
+	 * varint, reason u8 (plus 128 if the sending process wrote the record), since_ms varint,
+	 * instance u64. */
 	PEER_PRIMARY,
-	/* Version 3. The sender's monotonic clock, and the receiver's latest or 0, as varints. */
+	/* The sender's monotonic clock, and the receiver's latest or 0, as varints. */
 	PEER_LEASE,
-	/* Version 3. The sender's counts of crdt/subscribers.h that have changed. */
+	/* The sender's counts of crdt/subscribers.h that have changed. */
 	PEER_SUBSCRIBERS,
-	/* Version 3. The reads of the sender's clients, as in crdt/accesses.h. */
+	/* The reads of the sender's clients, as in crdt/accesses.h. */
 	PEER_ACCESSES,
-	/* Version 3. A position of crdt/accesses.h. */
+	/* A position of crdt/accesses.h. */
 	PEER_ACCESSES_GET,
-	/* Version 3. The next position, and the accesses of the keys in between. Empty: the sender
+	/* The next position, and the accesses of the keys in between. Empty: the sender
 	 * does not know the partition's history either. */
 	PEER_ACCESSES_COPY,
-	/* Version 3. How many bytes the sender has read from this connection, as a varint; then a
+	/* How many bytes the sender has read from this connection, as a varint; then a
 	 * u8 that is 1 if its workers are what holds it up. Then its credit as a varint: a
 	 * message that is not urgent may begin within so many further bytes. */
 	PEER_RECEIVED,
-	/* Version 3 (crdt/copy.h). Partition u8, attempt varint, id u64, offset varint, needs_copy
+	/* See crdt/copy.h. Partition u8, attempt varint, id u64, offset varint, needs_copy
 	 * u8. Asks for pieces from there on. Without needs_copy the answer may be a whole state. */
 	PEER_COPY_GET,
-	/* Version 3. The same without needs_copy: the bytes before the offset are stored. */
+	/* The same without needs_copy: the bytes before the offset are stored. */
 	PEER_COPY_ACK,
-	/* Version 3. Partition u8, is_complete u8. No more pieces are wanted. */
+	/* Partition u8, is_complete u8. No more pieces are wanted. */
 	PEER_COPY_END,
-	/* Version 3. A piece. */
+	/* A piece. */
 	PEER_PIECE,
 
 	/* ---- strong mode; numbers are varints unless stated ---- */
@@ -144,27 +142,27 @@ enum peer_type {
 	/* Between PEER_HELLO and PEER_WELCOME. enum peer_claim u8, the text of the sender's
 	 * placement rule as a byte string, and a vector of its relocations (crdt/relocate.h). */
 	PEER_RULE,
-	/* Version 4. enum definition_kind u8, then as PEER_LIBRARY. */
+	/* enum definition_kind u8, then as PEER_LIBRARY. */
 	PEER_DEFINITION,
-	/* Version 4. The ids of the sender and the receiver as varints, and a byte string for the
+	/* The ids of the sender and the receiver as varints, and a byte string for the
 	 * receiver's supervisor. A third node passes it on. */
 	PEER_ADMIN,
-	/* Version 4. The sender's replication offset, and the receiver's if the sender is the sole
+	/* The sender's replication offset, and the receiver's if the sender is the sole
 	 * primary or else 0, as varints. If it has no routes: its port for clients as a varint, and
 	 * its host. */
 	PEER_OFFSET,
-	/* Version 4. Repeated, for each request that has lately crashed a worker of the sender: its
+	/* Repeated, for each request that has lately crashed a worker of the sender: its
 	 * fingerprint u64, the wall_ms of the crash u64, the command's name as a byte string. */
 	PEER_CULPRITS,
-	/* Version 4. enum peer_hold u8, and the number of the request or 0 as a varint. */
+	/* enum peer_hold u8, and the number of the request or 0 as a varint. */
 	PEER_HOLD,
-	/* Version 4. The number of a read barrier as a varint; 1 to ask for all partitions u8. */
+	/* The number of a read barrier as a varint; 1 to ask for all partitions u8. */
 	PEER_BARRIER_ASK,
-	/* Version 4. That number. Repeated: a partition u8, its vector. */
+	/* That number. Repeated: a partition u8, its vector. */
 	PEER_BARRIER,
-	/* Version 4. A varint that names the question, and is not 0. */
+	/* A varint that names the question, and is not 0. */
 	PEER_DEFINITIONS_ASK,
-	/* Version 4. That number, once the sender has every library and user that was offered. */
+	/* That number, once the sender has every library and user that was offered. */
 	PEER_DEFINITIONS_HELD,
 	/* A query of crdt/diff.h, and its answer. */
 	PEER_DIFF_QUERY = 80,

@@ -111,7 +111,7 @@ bool pins_decode(struct wire *in, struct pins *ret);
 
 /* Likewise, with no line for the oldest version. Decoding returns that one if there is no line. */
 void protocol_encode(unsigned version, struct buf *out);
-unsigned protocol_decode(struct wire *in);
+unsigned protocol_decode(struct wire *in, unsigned newest);
 
 /* Likewise, with no line for 0. */
 void cluster_id_encode(uint64_t id, struct buf *out);

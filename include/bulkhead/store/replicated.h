@@ -122,15 +122,16 @@ enum membership {
 	MEMBERSHIP_BEGUN = 1,          /* writes get dots */
 	MEMBERSHIP_CONVERTED = 2,      /* and so has all data from before */
 	MEMBERSHIP_HAD_DATA = 4,       /* there was such data */
-	MEMBERSHIP_VERSION_3 = 8,      /* the cluster uses that version of the peer protocol */
+	MEMBERSHIP_VERSION_3 = 8,      /* it has had peers, and keeps what that protocol added */
 	MEMBERSHIP_GROUPS_SHARED = 16, /* and peers were sent the pending entries from before */
-	MEMBERSHIP_VERSION_4 = 32,     /* the cluster uses that version, or the data needs it */
+	MEMBERSHIP_VERSION_4 = 32,     /* in the files of release 0.4.0; it has no effect */
 	MEMBERSHIP_ALL = 63,
 };
 
 unsigned replicated_membership(const struct shard *sh);
 
-/* Returns true if every member understands what version 3 of the peer protocol has added. */
+/* Returns true if the shard keeps the records that version 3 of the peer protocol has added. A
+ * member that has never had a peer does without them. */
 static inline bool replicated_uses_version_3(const struct shard *sh)
 {
 	return (replicated_membership(sh) & MEMBERSHIP_VERSION_3) != 0;
@@ -151,8 +152,6 @@ static inline bool replicated_merges_libraries(const struct shard *sh)
 
 /* Sets MEMBERSHIP_VERSION_3 unless it is set. In the open transaction. */
 void replicated_begin_version_3(struct shard *sh);
-/* The same for MEMBERSHIP_VERSION_4. */
-void replicated_begin_version_4(struct shard *sh);
 void mut_membership(struct shard *sh, unsigned membership, unsigned node_id);
 struct effect replicated_membership_effect(const struct shard *sh);
 void mut_cut(struct shard *sh, struct cut_id cut, bool is_partial);

@@ -142,13 +142,12 @@ static bool fits_set(const struct shard *sh, const struct arg *data, uint32_t na
 	return bytes <= LIBRARY_SET_BYTES_MAX;
 }
 
-/* Makes gossip refuse older nodes, and puts later writes after the stamps of SKIPINITIALSCAN. */
+/* Gives the definition a version also on a member without peers, and puts later writes after the
+ * stamps of SKIPINITIALSCAN. */
 static void prepare_for_index(struct shard *sh, const struct catalog_entry *entry)
 {
-	if (replicated_membership(sh) != 0) {
+	if (replicated_membership(sh) != 0)
 		replicated_begin_version_3(sh);
-		replicated_begin_version_4(sh);
-	}
 	tx_stamp_seen(sh, catalog_skip_stamp(entry));
 }
 

@@ -23,8 +23,6 @@ struct buf *op_begin_tagged(struct replica *r, uint16_t tag)
 struct buf *op_begin(const struct object *o, unsigned target, unsigned removes)
 {
 	replicated_reserve_span(o->sh, o->key->partition); /* a commit must not allocate */
-	if ((unsigned)o->type >= CORE_TYPES)
-		replicated_begin_version_4(o->sh); /* gossip then raises the cluster's version */
 	audit_note_write(o->r, o->db, o->key);
 	struct buf *out = op_begin_tagged(o->r, o->key->partition);
 	wire_put_u8(out, o->db << OP_DB_SHIFT | target);

@@ -18,7 +18,6 @@
 #include "consensus/voters.h"
 #include "membership/members.h"
 #include "membership/reach.h"
-#include "membership/version.h"
 #include "primary/election.h"
 #include "primary/leaders.h"
 #include "primary/priority.h"
@@ -234,7 +233,7 @@ static enum outcome tally(const struct mesh *m, support_fn *supports)
 	if (!is_founded(m)) {
 		/* A member or seed that has not answered may have data, or found a second
 		 * cluster. */
-		bool is_complete = members_hash(m) != 0 && version_is_in_use(m, PEER_VERSION_3);
+		bool is_complete = members_hash(m) != 0;
 		return is_complete && count >= VOTERS_MIN && count == members_count(m) ? WON_BY_ALL
 										       : LOST;
 	}

@@ -15,7 +15,7 @@
 #include "sync/causal/log.h"
 
 enum { IS_FREE = 1, CAN_LEAD = 2, IS_UNANIMOUS = 4, IS_BEHIND = 8 };
-enum { IS_STOPPING = 16, NEEDS_RECEIVER = 32 }; /* older releases ignore these */
+enum { IS_STOPPING = 16, NEEDS_RECEIVER = 32 };
 
 struct peer_link *election_state_link(const struct mesh *m, unsigned node_id)
 {

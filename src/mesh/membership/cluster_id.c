@@ -10,7 +10,6 @@
 #include "membership/cluster_id.h"
 
 #include "membership/members.h"
-#include "membership/version.h"
 #include "transport/connection.h"
 #include "util/events.h"
 
@@ -87,7 +86,7 @@ static bool may_find_more_members(const struct mesh *m)
 static void propose(struct mesh *m, uint64_t membership_hash)
 {
 	struct members *ms = &m->members;
-	if (!version_is_in_use(m, PEER_VERSION_3) || !is_agreed(m, membership_hash))
+	if (!is_agreed(m, membership_hash))
 		return;
 	if (membership_hash != ms->agreed_hash)
 		ms->agreed_us = m->now.mono_us;

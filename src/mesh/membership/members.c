@@ -180,7 +180,7 @@ void members_open(struct mesh *m, const struct member_table *saved)
 	memcpy(ms->table.cluster_name, m->cluster_name, sizeof(ms->table.cluster_name));
 	store_row(m, &(struct member){ .node_id = m->self.node_id }, false);
 	ms->table.protocol = ms->saved_protocol =
-		(unsigned)max_u64(saved != NULL ? saved->protocol : 0, PEER_VERSION_OLDEST);
+		(unsigned)max_u64(saved != NULL ? saved->protocol : 0, PEER_VERSION_4);
 	if (saved == NULL)
 		return;
 	ms->table.incarnation = saved->incarnation;
@@ -246,8 +246,7 @@ static void send_rows(const struct mesh *m, struct peer_link *l)
 		return;
 	size_t begin = peer_begin(link_out(l), PEER_MEMBERS);
 	protocol_encode(ms->table.protocol, link_out(l));
-	if (ms->table.protocol >= PEER_VERSION_3)
-		cluster_id_encode(ms->saved_cluster_id, link_out(l));
+	cluster_id_encode(ms->saved_cluster_id, link_out(l));
 	if (ms->pins_version > l->members_version)
 		pins_encode(&ms->table.pins, link_out(l));
 	for (unsigned i = 0; i < ms->table.rows; i++) {
@@ -279,7 +278,7 @@ bool members_send(struct mesh *m, struct peer_link *l, bool is_tick)
 void members_on_rows(struct mesh *m, struct peer_link *l, struct wire *in)
 {
 	struct pins pins;
-	version_adopt(m, protocol_decode(in));
+	version_adopt(m, protocol_decode(in, m->members.protocol_max));
 	l->cluster_id = cluster_id_decode(in);
 	cluster_id_adopt(m, l->cluster_id);
 	if (pins_decode(in, &pins))

@@ -131,11 +131,11 @@ void protocol_encode(unsigned version, struct buf *out)
 		buf_printf(out, "protocol %u .\n", version);
 }
 
-unsigned protocol_decode(struct wire *in)
+unsigned protocol_decode(struct wire *in, unsigned newest)
 {
 	if (!skip(in, "protocol "))
 		return PEER_VERSION_OLDEST;
-	unsigned version = (unsigned)read_number(in, PEER_VERSION_OLDEST, PEER_VERSION);
+	unsigned version = (unsigned)read_number(in, PEER_VERSION_OLDEST, newest);
 	return wire_require(in, skip(in, ".\n")) && !in->is_bad ? version : PEER_VERSION_OLDEST;
 }
 
@@ -341,7 +341,7 @@ bool membership_decode(struct slice text, struct member_table *ret)
 	read_word(&in, "\n", ret->cluster_name, sizeof(ret->cluster_name));
 	while (ret->rows < MEMBER_ROWS_MAX && in.left > 0 && *in.at == 'm')
 		(void)member_decode(&in, &ret->row[ret->rows++]);
-	ret->protocol = protocol_decode(&in);
+	ret->protocol = protocol_decode(&in, PEER_VERSION);
 	ret->cluster_id = cluster_id_decode(&in);
 	(void)pins_decode(&in, &ret->pins);
 	while (ret->seeds < MEMBERSHIP_SEEDS_MAX && skip(&in, "seed ")) {

@@ -15,7 +15,6 @@
 
 #include "bulkhead/crdt/history.h"
 #include "bulkhead/store/tx.h"
-#include "membership/version.h"
 #include "state/lookup.h"
 #include "transport/channel.h"
 #include "util/events.h"
@@ -113,7 +112,7 @@ static bool is_merged_blindly(const struct vector *ours, const struct vector *th
 static bool is_unsaved(const struct mesh *m, unsigned p)
 {
 	return !m->partition[p].is_saved && m->consensus == NULL &&
-	       m->partition[p].channel->has_reported && version_is_in_use(m, PEER_VERSION_3);
+	       m->partition[p].channel->has_reported;
 }
 
 bool unawaited_blocks_vector(const struct mesh *m, unsigned p, const struct vector *v)

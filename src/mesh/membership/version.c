@@ -86,8 +86,14 @@ void version_tick(struct mesh *m)
 	version_adopt(m, common_version(m));
 	if (!ms->is_stored || ms->saved_version >= ms->protocol_version)
 		ms->saved_protocol = ms->table.protocol;
-	const uint8_t version = (uint8_t)ms->saved_protocol;
-	for (unsigned i = 0; i < m->self.shards && version > PEER_VERSION_OLDEST; i++) {
+}
+
+/* The workers of a node that has never had a peer are told no version. They do without the
+ * records of libraries and pending entries, and write those when they are told (crdt/upgrade.c). */
+void version_tell_workers(struct mesh *m)
+{
+	const uint8_t version = (uint8_t)m->members.saved_protocol;
+	for (unsigned i = 0; i < m->self.shards && m->members.table.rows > 1; i++) {
 		struct worker_channel *channel = &m->channel[i];
 		if (channel->is_ready && channel->protocol != version) {
 			channel_put(channel, WORKER_PROTOCOL, (struct slice){ &version, 1 });

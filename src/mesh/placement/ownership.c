@@ -277,7 +277,7 @@ static bool is_synced(struct mesh *m, unsigned p, bool has_all_members)
 		if (has_vector && !partset_has(&l->report.behind, p))
 			partset_add(&l->ownership.reached, p);
 		bool is_reached = has_vector && partset_has(&l->ownership.reached, p) &&
-				  definitions_are_offered(m, l, DEFINITION_LIBRARY);
+				  definitions_are_offered(l, DEFINITION_LIBRARY);
 		if (is_reached && partset_has(&l->ownership.serves, p))
 			return true;
 		has_reached_all &= is_reached;

@@ -16,8 +16,7 @@
 #include "util/events.h"
 
 enum { HAS_PRIMARY = 1, IS_CLUSTER = 2, HAS_RESIGNED = 4, IS_RESTARTING = 8 };
-enum { IS_BARRED = 16, IS_HIDDEN = 32, HAS_PRIORITY = 64 };
-enum { IS_RESHARDING = 128 };         /* and this one */
+enum { IS_BARRED = 16, IS_HIDDEN = 32, HAS_PRIORITY = 64, IS_RESHARDING = 128 };
 enum { IS_AUTHOR = 128 };             /* added to a record's reason */
 enum { REELECTION_US = 3500 * 1000 }; /* more than any election timeout */
 

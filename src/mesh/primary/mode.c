@@ -4,14 +4,10 @@
  *
  * A new node has version 0, and so yields to any cluster that it joins. Nodes that form a new
  * cluster take primaries, unless one has `writers = any` and none has `writers = primary`.
- *
- * Invariant: a mode with primaries has a version only in a cluster whose protocol has them. It
- * depends on peers and the member file, so it is not asserted.
  */
 #include "primary/mode.h"
 
 #include "membership/members.h"
-#include "membership/version.h"
 #include "util/events.h"
 
 static void store(struct mesh *m, struct writers_mode mode)
@@ -78,6 +74,6 @@ void mode_tick(struct mesh *m)
 	if (m->links == 0 && is_unanimous)
 		store(m,
 		      (struct writers_mode){ own.version + (own.version != 0), !own.has_primary });
-	else if (m->links > 0 && version_is_in_use(m, PRIMARY_PROTOCOL))
+	else if (m->links > 0)
 		store(m, (struct writers_mode){ own.version + 1, own.has_primary != is_unanimous });
 }

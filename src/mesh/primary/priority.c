@@ -5,7 +5,6 @@
  */
 #include "primary/priority.h"
 
-#include "membership/version.h"
 #include "placement/ownership.h"
 #include "placement/placement.h"
 #include "primary/leaders.h"
@@ -22,8 +21,6 @@ void priority_announce(struct mesh *m)
 		own->priority =
 			(uint32_t)min_u64(mesh_replica_priority(own) + (uint64_t)SEARCH_PENALTY,
 					  MESH_PRIORITY_MAX);
-	if (!version_is_in_use(m, PEER_VERSION_4))
-		own->priority = 0;
 }
 
 static uint32_t setting_of(const struct mesh *m, unsigned node_id)

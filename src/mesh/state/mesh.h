@@ -288,7 +288,6 @@ struct link_transfer {
 	struct fifo chunks;     /* messages for it */
 	uint64_t stored_us;     /* when its worker last stored a piece */
 	struct partset asked;   /* by us, at any time */
-	struct partset pending; /* asked, and not yet answered in full */
 	uint64_t chunk_us;      /* when the last chunk arrived */
 	struct buf incoming;
 };

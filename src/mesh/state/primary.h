@@ -14,7 +14,6 @@
 #include "util/containers.h"
 
 enum {
-	PRIMARY_PROTOCOL = 3, /* the first version of the peer protocol that has it */
 	/* A lease ends before any peer may elect: a peer waits longer after a link has closed than
 	 * LEASE_US, and longer after silence (PEER_DOWN_US) than ECHO_US. */
 	LEASE_US = 500 * 1000,

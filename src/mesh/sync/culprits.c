@@ -9,7 +9,6 @@
 
 #include "bulkhead/base/panic.h"
 #include "bulkhead/mesh/culprits.h"
-#include "membership/version.h"
 #include "util/printable.h"
 
 void mesh_set_culprits(struct mesh *m, const struct culprit *list, size_t count)
@@ -23,8 +22,7 @@ void mesh_set_culprits(struct mesh *m, const struct culprit *list, size_t count)
 void culprits_send(const struct mesh *m, struct peer_link *l)
 {
 	const struct culprits *all = &m->culprits;
-	if (all->own_count == 0 || l->culprits_version == all->version ||
-	    !version_is_in_use(m, PEER_VERSION_4))
+	if (all->own_count == 0 || l->culprits_version == all->version)
 		return;
 	l->culprits_version = all->version;
 	struct buf *out = link_out(l);

@@ -12,7 +12,6 @@
 #include "sync/definition_acks.h"
 
 #include "bulkhead/mesh/management.h"
-#include "membership/version.h"
 #include "sync/definitions.h"
 #include "transport/channel.h"
 #include "transport/durable.h"
@@ -51,8 +50,7 @@ static void collect_libraries(struct mesh *m)
 	struct definition_acks *a = &m->definition_acks;
 	struct worker_channel *channel = &m->channel[0];
 	const uint64_t changed = find_changed(m).libraries;
-	if (a->polls_left == 0 && changed > a->collected.libraries &&
-	    channel->protocol >= PEER_VERSION_3) {
+	if (a->polls_left == 0 && changed > a->collected.libraries && channel->protocol != 0) {
 		a->polled_stamp = changed;
 		a->polls_left = POLLS;
 		a->poll_us = m->now.mono_us;
@@ -159,10 +157,7 @@ void definition_acks_step(struct mesh *m)
 		collect_libraries(m);
 	for (unsigned i = 0; i < m->links; i++) {
 		struct peer_link *l = m->link[i];
-		if (version_is_in_use(m, PEER_VERSION_4))
-			ask(m, l);
-		else if (m->members.table.protocol < PEER_VERSION_4)
-			note_held(m, l, find_changed(m)); /* the peer cannot be asked */
+		ask(m, l);
 		advance_durable(m, l);
 		answer(m, l);
 	}

@@ -11,7 +11,6 @@
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/crdt/library.h"
-#include "membership/version.h"
 #include "sync/late/displaced.h"
 #include "sync/late/flushes.h"
 #include "util/events.h"
@@ -30,14 +29,13 @@ static bool fits_batch(struct wire notice)
 
 static const struct kind {
 	const char *plural;
-	unsigned protocol; /* the version that introduced it */
 	bool is_in_shards; /* otherwise the supervisor is its only holder */
 	bool (*is_valid)(struct wire notice);
 } kinds[DEFINITION_KINDS] = {
-	[DEFINITION_LIBRARY] = { "function libraries", PEER_VERSION_3, true, is_library },
-	[DEFINITION_USER] = { "users", PEER_VERSION_4, false, fits_batch },
-	[DEFINITION_PROFILE] = { "member profiles", PEER_VERSION_4, false, fits_batch },
-	[DEFINITION_IMPORT] = { "import leases", PEER_VERSION_4, false, fits_batch },
+	[DEFINITION_LIBRARY] = { "function libraries", true, is_library },
+	[DEFINITION_USER] = { "users", false, fits_batch },
+	[DEFINITION_PROFILE] = { "member profiles", false, fits_batch },
+	[DEFINITION_IMPORT] = { "import leases", false, fits_batch },
 };
 
 /* ---- the table ---- */
@@ -248,8 +246,7 @@ static void send_offers(const struct mesh *m, struct peer_link *l, enum definiti
 	const struct known_definitions *all = &m->definitions[kind];
 	struct link_definitions *sent = &l->definitions[kind];
 	bool is_end_due = all->is_collected && !sent->has_sent_end;
-	if ((sent->offered == all->changes && !is_end_due) ||
-	    !version_is_in_use(m, kinds[kind].protocol) || !link_has_room(l, OUTPUT_BYTES_MAX))
+	if ((sent->offered == all->changes && !is_end_due) || !link_has_room(l, OUTPUT_BYTES_MAX))
 		return;
 	EACH_DEFINITION (e, all) {
 		if (e->changed > sent->offered)
@@ -268,14 +265,11 @@ void definitions_send(struct mesh *m, struct peer_link *l)
 		send_offers(m, l, kind);
 }
 
-/* The version counts before it is saved: a node and its first peer raise it as they connect. */
-bool definitions_are_offered(const struct mesh *m, const struct peer_link *l,
-			     enum definition_kind kind)
+bool definitions_are_offered(const struct peer_link *l, enum definition_kind kind)
 {
 	if (kind == DEFINITION_LIBRARY && displaced_lacks_offers(l))
 		return false;
-	return m->members.table.protocol < kinds[kind].protocol ||
-	       l->definitions[kind].has_received_end || FAULT_BREAKS("libraries.end");
+	return l->definitions[kind].has_received_end || FAULT_BREAKS("libraries.end");
 }
 
 /* Without room, the definition is offered again later, and the peer asks again. */

@@ -34,8 +34,7 @@ void definitions_put_offer(struct peer_link *l, const struct known_definition *e
 			   const struct definition_state *s);
 void definitions_send(struct mesh *m, struct peer_link *l);
 /* Returns false while the peer may have definitions that this node is about to hear of. */
-bool definitions_are_offered(const struct mesh *m, const struct peer_link *l,
-			     enum definition_kind kind);
+bool definitions_are_offered(const struct peer_link *l, enum definition_kind kind);
 void definitions_close_link(struct mesh *m, const struct peer_link *l);
 
 static inline struct definition_notice definitions_offer(const struct known_definition *e)

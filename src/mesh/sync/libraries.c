@@ -4,7 +4,6 @@
  */
 #include "sync/libraries.h"
 
-#include "membership/version.h"
 #include "sync/definitions.h"
 #include "transport/channel.h"
 
@@ -42,7 +41,7 @@ void libraries_on_worker_notice(struct mesh *m, struct worker_channel *channel, 
  * offers, and the bodies that were asked for come before the answer to the third. */
 void libraries_note_poll(struct mesh *m, struct worker_channel *channel)
 {
-	if (!m->definitions[DEFINITION_LIBRARY].is_collected && channel->protocol >= PEER_VERSION_3)
+	if (!m->definitions[DEFINITION_LIBRARY].is_collected && channel->protocol != 0)
 		m->definitions[DEFINITION_LIBRARY].is_collected = ++channel->library_polls == 3;
 }
 
@@ -79,6 +78,6 @@ void libraries_step(struct mesh *m)
 	bool is_retry = m->now.mono_us >= m->definitions[DEFINITION_LIBRARY].retry_us;
 	if (is_retry)
 		m->definitions[DEFINITION_LIBRARY].retry_us = m->now.mono_us + RETRY_US;
-	for (unsigned i = 0; i < m->self.shards && version_is_in_use(m, PEER_VERSION_3); i++)
+	for (unsigned i = 0; i < m->self.shards; i++)
 		offer_to_worker(m, &m->channel[i], is_retry);
 }

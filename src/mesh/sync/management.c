@@ -8,7 +8,6 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/mesh/management.h"
 #include "membership/reach.h"
-#include "membership/version.h"
 #include "state/lookup.h"
 #include "sync/definitions.h"
 
@@ -81,7 +80,7 @@ bool management_awaits_users(const struct mesh *m)
 {
 	const struct known_definitions *users = &m->definitions[DEFINITION_USER];
 	for (unsigned i = 0; i < m->links && users->is_in_supervisor; i++) {
-		if (!definitions_are_offered(m, m->link[i], DEFINITION_USER) &&
+		if (!definitions_are_offered(m->link[i], DEFINITION_USER) &&
 		    elapsed_us(m, m->link[i]->stream->identified_us) < PEER_DOWN_US)
 			return true;
 	}
@@ -94,11 +93,9 @@ bool management_awaits_users(const struct mesh *m)
 
 /* ---- admin messages ---- */
 
-static void put_admin(const struct mesh *m, struct peer_link *l, unsigned from, unsigned to,
-		      struct slice message)
+static void put_admin(struct peer_link *l, unsigned from, unsigned to, struct slice message)
 {
-	if (l == NULL || !version_is_in_use(m, PEER_VERSION_4) ||
-	    !link_has_room(l, OUTPUT_BYTES_MAX))
+	if (l == NULL || !link_has_room(l, OUTPUT_BYTES_MAX))
 		return;
 	size_t begin = peer_begin(link_out(l), PEER_ADMIN);
 	wire_put_varint(link_out(l), from);
@@ -113,7 +110,7 @@ void mesh_send_admin(struct mesh *m, unsigned to, struct slice message)
 	if (peer == NULL)
 		return;
 	const struct peer_link *l = reach_hears(m, peer->link) ? peer->link : reach_relay(m, peer);
-	put_admin(m, l != NULL ? l->peer->link : NULL, m->self.node_id, to, message);
+	put_admin(l != NULL ? l->peer->link : NULL, m->self.node_id, to, message);
 }
 
 void management_on_admin(struct mesh *m, const struct peer_link *l, struct wire *in)
@@ -125,7 +122,7 @@ void management_on_admin(struct mesh *m, const struct peer_link *l, struct wire 
 		return;
 	if (to != m->self.node_id) {
 		if (from == l->peer->node_id) /* one hop at most */
-			put_admin(m, link_of_node(m, (unsigned)to), (unsigned)from, (unsigned)to,
+			put_admin(link_of_node(m, (unsigned)to), (unsigned)from, (unsigned)to,
 				  message);
 	} else if (m->admin_inbox.len < INBOX_BYTES_MAX) {
 		wire_put_varint(&m->admin_inbox, from);

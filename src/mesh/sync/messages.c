@@ -16,7 +16,6 @@
 
 #include "bulkhead/mesh/messages.h"
 #include "membership/reach.h"
-#include "membership/version.h"
 #include "sync/causal/cuts.h"
 #include "sync/causal/pending.h"
 #include "sync/repair.h"
@@ -111,7 +110,7 @@ static void note_backlog_ends(struct mesh *m)
 void mesh_set_paused(struct mesh *m, bool is_paused)
 {
 	const bool is_first_step = m->tick_us == 0;
-	if (is_paused && is_first_step && version_is_in_use(m, PEER_VERSION_4)) {
+	if (is_paused && is_first_step) {
 		m->messages.follows_switch = true;
 		note_backlog_ends(m);
 	}
@@ -121,8 +120,6 @@ void mesh_set_paused(struct mesh *m, bool is_paused)
 void mesh_hold_messages(struct mesh *m)
 {
 	struct messages *own = &m->messages;
-	if (!version_is_in_use(m, PEER_VERSION_4))
-		return;
 	own->stage = MESSAGES_ASKED;
 	own->number++;
 	own->asked_us = 0;

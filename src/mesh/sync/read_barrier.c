@@ -14,7 +14,6 @@
 #include "sync/read_barrier.h"
 
 #include "membership/reach.h"
-#include "membership/version.h"
 #include "state/lookup.h"
 #include "transport/channel.h"
 
@@ -116,8 +115,6 @@ static bool has_passed(struct mesh *m)
 	struct partset *missing = &m->barrier.missing;
 	if (!m->primary.is_on)
 		return true;
-	if (!version_is_in_use(m, PEER_VERSION_4))
-		return false;
 	const struct partset leased = leased_partitions(m);
 	const struct partset remote = partset_without(*missing, &leased);
 	*missing = remote;

@@ -15,7 +15,6 @@
 #include "membership/members.h"
 #include "membership/reach.h"
 #include "membership/unawaited.h"
-#include "membership/version.h"
 #include "state/lookup.h"
 #include "sync/causal/cuts.h"
 #include "sync/causal/pending.h"
@@ -39,7 +38,6 @@ enum {
 	RETRY_MAX_US = 2000 * 1000,
 	RETRY_COSTLY_US = 30 * 1000 * 1000, /* each attempt makes a whole state */
 	PAUSE_LAPSE_US = 2000 * 1000,
-	VERSION_WAIT_US = 1000 * 1000,
 };
 
 static void finish(struct mesh *m, unsigned p)
@@ -190,10 +188,6 @@ void repair_release_deltas(struct mesh *m, unsigned p)
 static void review_hold(struct mesh *m, unsigned p)
 {
 	struct mesh_partition *part = &m->partition[p];
-	for (unsigned i = 0; i < m->links; i++) {
-		if (partset_has(&m->link[i]->transfer.pending, p))
-			return;
-	}
 	bool is_merging = stored_includes(&part->fed, &part->repair.goal) &&
 			  !stored_includes(&part->applied, &part->repair.goal);
 	if (!is_merging && part->repair.attempt == 0 && !spool_is_merging(m, p))
@@ -302,16 +296,6 @@ static struct peer_link *choose_source(const struct mesh *m, unsigned p)
 	return for_state;
 }
 
-/* A lone node and its first peer begin version 3 just after they connect, and a whole state may be
- * too large for them. */
-static bool awaits_version_3(const struct mesh *m, const struct peer_link *l)
-{
-	uint64_t wait_us = m->members.table.protocol >= PEER_VERSION_3 ? 10 * VERSION_WAIT_US
-								       : VERSION_WAIT_US;
-	return !version_is_in_use(m, PEER_VERSION_3) &&
-	       elapsed_us(m, l->stream->opened_us) < wait_us;
-}
-
 static void start(struct mesh *m, unsigned p, unsigned *states)
 {
 	const struct worker_channel *channel = m->partition[p].channel;
@@ -335,7 +319,7 @@ static void start(struct mesh *m, unsigned p, unsigned *states)
 	    !late_awaits_state(m, l, p)) {
 		partset_add(&l->repair.to_pull, p);
 		r->stage = REPAIR_PULL;
-	} else if (*states < STATES_IN_FLIGHT_MAX && !awaits_version_3(m, l)) {
+	} else if (*states < STATES_IN_FLIGHT_MAX) {
 		if (*states == 0 && l->repair.synced == 0 && r->refusal == REFUSAL_NONE &&
 		    !replace_is_due(m, p) && !late_awaits_state(m, l, p))
 			events_log(m, false,
@@ -348,10 +332,7 @@ static void start(struct mesh *m, unsigned p, unsigned *states)
 					 "raise peer-backlog-size on that peer");
 		++*states;
 		m->next_repair = p + 1;
-		if (version_is_in_use(m, PEER_VERSION_3))
-			copy_begin(m, p);
-		else
-			transfer_request(l, p);
+		copy_begin(m, p);
 		repair_hold_deltas(m, p, 0);
 		r->stage = REPAIR_STATE;
 	} else {
@@ -368,7 +349,7 @@ bool repair_replace(struct mesh *m, unsigned p, struct peer_link *l)
 {
 	struct repair *r = &m->partition[p].repair;
 	if (r->stage != REPAIR_NONE || !partset_has(&m->ownership.wants, p) ||
-	    !version_is_in_use(m, PEER_VERSION_3) || !takes_writes_from(m, l))
+	    !takes_writes_from(m, l))
 		return false;
 	copy_begin(m, p);
 	r->stage = REPAIR_STATE;

@@ -18,17 +18,6 @@
 enum { UNACKED_BYTES_MIN = PIECE_GROWTH * PIECE_BYTES, UNACKED_BYTES_MAX = 64 * CHUNK_BYTES };
 enum { UNACKED_SHARE = 64 };
 
-void transfer_request(struct peer_link *l, unsigned p)
-{
-	if (partset_has(&l->transfer.pending, p))
-		return;
-	size_t begin = peer_begin(link_out(l), PEER_STATE_GET);
-	wire_put_u8(link_out(l), p);
-	wire_end_section(link_out(l), begin);
-	partset_add(&l->transfer.asked, p);
-	partset_add(&l->transfer.pending, p);
-}
-
 static void end_copy(struct mesh *m, struct peer_link *l, unsigned p, bool is_complete)
 {
 	struct worker_channel *channel = m->partition[p].channel;
@@ -99,7 +88,6 @@ void transfer_on_chunk(struct mesh *m, struct peer_link *l, struct wire *in)
 	repair_hold_deltas(m, p, state->len);
 	if (!is_last)
 		return;
-	partset_remove(&l->transfer.pending, p);
 	(void)wire_require(in, repair_merge_state(m, l, state));
 	buf_free(state);
 }
@@ -108,7 +96,6 @@ void transfer_on_refused(struct mesh *m, struct peer_link *l, struct wire *in)
 {
 	unsigned p = wire_u8(in);
 	unsigned refusal = wire_u8(in);
-	partset_remove(&l->transfer.pending, p);
 	if (wire_require(in, refusal != REFUSAL_NONE && refusal < REFUSAL__COUNT &&
 				     partset_has(&l->transfer.asked, p)))
 		repair_pause(m, p, refusal, stored_get(&l->report.target[p].vector), true);

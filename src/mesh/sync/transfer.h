@@ -3,8 +3,6 @@
 
 #include "state/mesh.h"
 
-/* Does nothing while an earlier request is pending: the peer answers each one. */
-void transfer_request(struct peer_link *l, unsigned p);
 void transfer_on_request(struct mesh *m, struct peer_link *l, enum peer_type type, struct wire *in);
 void transfer_on_query(const struct mesh *m, struct peer_link *l, struct wire *in);
 void transfer_on_chunk(struct mesh *m, struct peer_link *l, struct wire *in);

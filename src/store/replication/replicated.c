@@ -63,13 +63,6 @@ void replicated_begin_version_3(struct shard *sh)
 		mut_membership(sh, member->membership | MEMBERSHIP_VERSION_3, member->node_id);
 }
 
-void replicated_begin_version_4(struct shard *sh)
-{
-	const struct cluster_member *member = &keyspace_root_of(sh)->member;
-	if (!(member->membership & MEMBERSHIP_VERSION_4))
-		mut_membership(sh, member->membership | MEMBERSHIP_VERSION_4, member->node_id);
-}
-
 struct cluster_member replicated_join_members(struct cluster_member a, struct cluster_member b)
 {
 	unsigned disputed =

@@ -210,8 +210,6 @@ static const char *renew(struct supervisor *sup, struct slice token, bool wants_
 		return ERR_IMPORT_NO_PRIMARY;
 	if (!gossippage_status(page, clock_mono_ms(), &status))
 		return "ERR gossip is not running";
-	if (status.mesh.protocol < PEER_VERSION_4)
-		return "ERR the cluster does not use peer protocol version 4 yet";
 	if (wants_lease && !registers_find(DEFINITION_IMPORT, token) &&
 	    registers_at(DEFINITION_IMPORT, IMPORT_TOKENS_MAX - 1))
 		return "ERR too many imports have run recently";

@@ -16,12 +16,6 @@ enum { REQUEST = '?' }; /* in the place of an enum admin_answer */
 
 static void list_members(struct admin_client *client, const struct mesh_status *mesh)
 {
-	if (mesh->members > 1 && mesh->protocol < PEER_VERSION_4) {
-		admin_err(client,
-			  "this command needs peer protocol version 4; upgrade all members\n");
-		admin_end(client, EX_TEMPFAIL);
-		return;
-	}
 	admin_out(client, "%d\n", client->sup->settings.node_id);
 	for (unsigned i = 0; i < mesh->peer_count; i++) {
 		if (mesh->peer[i].is_member)
@@ -79,7 +73,7 @@ void member_requests_tell_all(struct admin_client *client, const char *line)
 		admin_err(client, "no other member was told: this node's gossip is not running\n");
 		return;
 	}
-	for (unsigned i = 0; i < mesh->peer_count && mesh->protocol >= PEER_VERSION_4; i++) {
+	for (unsigned i = 0; i < mesh->peer_count; i++) {
 		const struct admin_peer to = { .node_id = mesh->peer[i].node_id };
 
 		if (!mesh->peer[i].is_member)

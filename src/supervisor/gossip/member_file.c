@@ -190,8 +190,6 @@ void member_file_restore(struct supervisor *sup, uint64_t cluster_id)
 		table->incarnation = clock_real_ms();
 	member_file_open(sup);
 	table->cluster_id = cluster_id;
-	if (table->protocol < PEER_VERSION_3) /* older handshakes have no id */
-		table->protocol = PEER_VERSION_3;
 	table->dropped = table->lost = table->torn = (struct partset){ 0 };
 	table->rule_change = (struct rule_change){ 0 };
 	table->vote_state = (struct vote_state){ 0 };
