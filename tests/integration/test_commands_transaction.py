@@ -632,12 +632,14 @@ def test_errors_of_slowlog_count_at_their_place(server, first, later):
 
 def test_latency_events_follow_the_order(server):
     wire, name = server.wire(), "latency-monitor-threshold"
-    slow, events = ("ZADD", A, *(word for i in range(30000) for word in (i, i))), ("LATENCY", "HISTORY", "fast-command")
+    events = ("LATENCY", "HISTORY", "fast-command")
+    # Each adds new members: a ZADD that changes nothing can take less than the threshold of 1 ms.
+    slow = [("ZADD", A, *(word for i in range(30000) for word in (i, f"{n}:{i}"))) for n in range(3)]
     try:
         wire("CONFIG", "SET", name, 1)
         wire("LATENCY", "RESET")
-        got = transaction(wire, slow, events, ("CONFIG", "SET", name, 10**9), ("LATENCY", "RESET"), slow, events,
-                          ("CONFIG", "SET", name, 1), slow, events)
+        got = transaction(wire, slow[0], events, ("CONFIG", "SET", name, 10**9), ("LATENCY", "RESET"), slow[1], events,
+                          ("CONFIG", "SET", name, 1), slow[2], events)
         assert got[1] and not got[5] and got[8]
     finally:
         wire("CONFIG", "SET", name, 0)

@@ -18,7 +18,6 @@ import mixed_data
 from cluster import Mesh
 from memory_watch import MemoryWatch
 from prefetching_queue import QUEUE, Queue
-from support.membership import await_online
 
 DATA_MB = int(os.environ.get("BULKHEAD_DATA_MB") or harness.long_or_short(1024, 12))
 SHAPE = os.environ.get("BULKHEAD_DATA_SHAPE")

@@ -14,7 +14,6 @@ from harness import await_event
 from modes import await_settled
 from resharding import begin_and_stop, note_count, outcome, reshard
 from support.blocking import await_blocked
-from support.membership import await_online
 from support.wires import wire
 
 MODES = {"eventual": {}, "causal": {"consistency": "causal"}, "primary": {"writers": "primary"}}

@@ -30,8 +30,8 @@ static inline void seeds_print_current(int signal_number)
 }
 
 /*
- * The short run starts at `short_first`. The long run starts at a random seed, and a slower variant takes
- * fewer. SEED and ROUNDS override both. From here on, a panic or crash prints its seed.
+ * The short run starts at `short_first`. The long run starts at a random seed, and a slower variant
+ * takes fewer. SEED and ROUNDS override both. From here on, a panic or crash prints its seed.
  */
 static inline struct seeds seeds_begin_at(uint64_t short_first, uint64_t short_count,
 					  uint64_t long_count)

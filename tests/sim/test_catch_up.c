@@ -153,7 +153,7 @@ static void return_to_partitions(void)
 	sim_finish();
 }
 
-/* The two begin version 3, and so the exchange of libraries, only after they have connected. */
+/* The workers of a lone node offer their libraries only after a peer has connected. */
 static void join_lone_node_with_library(unsigned factor)
 {
 	sim_init(1, 2);
@@ -192,7 +192,7 @@ static const struct scenario {
 	void (*run)(void);
 	const char *rule; /* which it needs */
 } scenarios[] = {
-	{ restart_with_data, "catch_up.goal" }, { replace, "catch_up.dial" },
+	{ restart_with_data, "catch_up.goal" }, { replace, "catch_up.goal" },
 	{ restart_all, "catch_up.dial" },       { join, "catch_up.join" },
 	{ join_with_library, "libraries.end" }, { return_to_partitions, "ownership.returning" },
 };

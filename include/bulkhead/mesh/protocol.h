@@ -25,8 +25,8 @@ enum { PEER_HELLO_VERSION_SHIFT = 56 };
 enum peer_type {
 	/* Magic u64, version in use varint, cluster name, node id varint, instance u64, recovery
 	 * count varint, wall_ms u64, shards u8, replication factor u8, then the fields of
-	 * PEER_ORIGINS; incarnation varint, and removed_ms varint and state u8 of its own row. Unless
-	 * the version is 2, the cluster id u64, or 0. */
+	 * PEER_ORIGINS; incarnation varint, and removed_ms varint and state u8 of its own row.
+	 * Unless the version is 2, the cluster id u64, or 0. */
 	PEER_HELLO = 1,
 	/* enum peer_bye u8, cause. */
 	PEER_BYE,
