@@ -98,7 +98,7 @@ def test_priority_0_is_named_where_it_prevents_a_partitions_failover(make_mesh):
 
     def own_partitions(node):
         """What cluster restart learns: how many it leads, and whether it can hand them over."""
-        return node.ctl("member", str(node.node_id), "reserve", "token", check=False).stdout.split()[1:]
+        return node.ctl("member", str(node.node_id), "reserve", "token", check=False).stdout.split()[1:3]
 
     await_event("it leads nothing", lambda: own_partitions(barred)[:1] == ["0"], every=0.1)
     await_event("a restart would warn", lambda: own_partitions(lost)[1:] == ["0"], every=0.1)

@@ -42,7 +42,7 @@ def assert_all_refuse(cluster, tmp_path):
         assert cluster.process.wait(60) == 78
     backup = tmp_path / "backup.rdb"
     backup.write_bytes(b"last good backup")
-    assert cluster.ctl("export", str(backup), check=False).returncode == 65
+    assert cluster.ctl("export", "--accept-data-loss", str(backup), check=False).returncode == 65
     assert backup.read_bytes() == b"last good backup" and not list(tmp_path.glob("*.tmp"))
     after = wal_files(cluster)
     assert all(after[path] == data for path, data in before.items() if data)

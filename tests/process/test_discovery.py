@@ -441,7 +441,8 @@ def run_in_namespace(check, directory):
                  f'{monitoring.program("ip")} link set lo up && ip address add {REMOTE} dev lo && exec "$@"', "sh"]
     if subprocess.run([*namespace, "true"], check=False).returncode != 0:
         unavailable("network namespaces are not permitted on this machine")
-    subprocess.run([*namespace, sys.executable, __file__, check.__name__, directory], check=True, timeout=harness.long_or_short(3600, 300))
+    subprocess.run([*namespace, sys.executable, __file__, check.__name__, directory], check=True, timeout=harness.long_or_short(3600, 300),
+                   env={**os.environ, "PYTHONPATH": str(harness.TOP / "tests")})
 
 
 def test_remote_clients_stay_remote(tmp_path):
