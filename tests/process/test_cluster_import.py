@@ -228,7 +228,7 @@ def test_clients_write_only_after_the_import(make_mesh, start_import, options):
 
 def test_health_shows_an_import_until_its_terminal_closes(make_mesh, start_import):
     node, = make_mesh([1], writers="primary")
-    await_event("the node takes writes", lambda: try_set(node, "k") is True)
+    await_event("the node leads", lambda: node.redis.role()[0] == "master", every=0.02)
     source = start_import(node)
     source.write("INCR imported")
     source.await_applied()

@@ -164,10 +164,12 @@ static void join_lone_node_with_library(unsigned factor)
 	sim_start();
 	sim_run(SECOND);
 	workload_library(a, 0, 1);
+	EACH_WORKER (w, a)
+		w->bytes_per_s = 1500; /* so the library is offered long after the vectors */
+	sim_run(300 * MS);
 	power_on(b, 0);
 	while (node_status(a)->members < 2 || a->members.due_us != 0)
 		sim_run(MS);
-	a->members.slow_until_us = sim.now_us + 500 * MS; /* it saves the version late */
 	bool has_served = false;
 	for (unsigned ms = 0; ms < 3000; ms++) {
 		sim_run(MS);
@@ -179,6 +181,8 @@ static void join_lone_node_with_library(unsigned factor)
 		}
 	}
 	ck_assert(has_served && b->catch_up == MESH_CAUGHT_UP);
+	EACH_WORKER (w, a)
+		w->bytes_per_s = 0;
 	sim_finish();
 }
 
