@@ -51,6 +51,9 @@ include src/types/local.mk
 
 # Roles and tools: one program each.
 include src/supervisor/local.mk
+include src/jobs/local.mk
+include src/config/local.mk
+include src/report/local.mk
 include src/proxy/local.mk
 include src/worker/local.mk
 include src/gossip/local.mk

@@ -20,10 +20,9 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/log/names.h"
-
-#include "disk/state_file.h"
-#include "systemd/fdstore.h"
-#include "upgrade/inherit.h"
+#include "bulkhead/supervisor/fdstore.h"
+#include "bulkhead/supervisor/inherit.h"
+#include "bulkhead/supervisor/state_file.h"
 
 #define ADOPTED_NAME "colocate"
 #define MARK_NAME COLOCATION_MARK_NAME
@@ -35,8 +34,8 @@ static bool is_marked, is_postponed, was_postponed;
 
 bool colocation_may_adopt(const struct supervisor *sup)
 {
-	return sup->settings.is_auto[SETTING_ID_colocate] &&
-	       !cluster_mode(&sup->settings).has_cluster_protocol && !is_rule_final;
+	return sup->node.settings.is_auto[SETTING_ID_colocate] &&
+	       !cluster_mode(&sup->node.settings).has_cluster_protocol && !is_rule_final;
 }
 
 void colocation_forbid_adoption(void)
@@ -47,14 +46,15 @@ void colocation_forbid_adoption(void)
 bool colocation_choose(struct supervisor *sup, const char *stored)
 {
 	if (colocation_may_adopt(sup))
-		snprintf(sup->settings.colocate, sizeof(sup->settings.colocate), "%s", stored);
-	return strcmp(sup->settings.colocate, stored) != 0;
+		snprintf(sup->node.settings.colocate, sizeof(sup->node.settings.colocate), "%s",
+			 stored);
+	return strcmp(sup->node.settings.colocate, stored) != 0;
 }
 
 /* A member adopts a rule only if it has no keys. Hash slots need the new rule, so they wait too. */
 void colocation_postpone(struct supervisor *sup, const char *stored)
 {
-	struct settings *s = &sup->settings;
+	struct settings *s = &sup->node.settings;
 
 	if (is_rule_final)
 		return;
@@ -111,23 +111,24 @@ static void take_adopted(struct supervisor *sup)
 
 static void remove_mark(const struct supervisor *sup)
 {
-	if (is_marked && (unlinkat(sup->dir_fd, MARK_NAME, 0) != 0 || fsync(sup->dir_fd) != 0))
-		fatal(EX_IOERR, "cannot remove %s/" MARK_NAME ": %m", sup->dir);
+	if (is_marked &&
+	    (unlinkat(sup->node.dir_fd, MARK_NAME, 0) != 0 || fsync(sup->node.dir_fd) != 0))
+		fatal(EX_IOERR, "cannot remove %s/" MARK_NAME ": %m", sup->node.dir);
 	is_marked = false;
 }
 
 void colocation_open(struct supervisor *sup)
 {
 	take_adopted(sup);
-	is_marked = faccessat(sup->dir_fd, MARK_NAME, F_OK, 0) == 0;
-	if (log_count_shards(sup->dir_fd) == 0)
+	is_marked = faccessat(sup->node.dir_fd, MARK_NAME, F_OK, 0) == 0;
+	if (log_count_shards(sup->node.dir_fd) == 0)
 		remove_mark(sup);
 }
 
 void colocation_start(const struct supervisor *sup)
 {
-	colocate_use(sup->settings.colocate);
-	if (!cluster_mode(&sup->settings).has_all_keys)
+	colocate_use(sup->node.settings.colocate);
+	if (!cluster_mode(&sup->node.settings).has_all_keys)
 		remove_mark(sup);
 }
 
@@ -150,9 +151,4 @@ void colocation_note_complete(void)
 {
 	if (!is_marked)
 		state_file_save(&mark, MARK_TEXT, strlen(MARK_TEXT));
-}
-
-void colocation_retry(void)
-{
-	state_file_retry(&mark);
 }

@@ -1,4 +1,4 @@
-/* Chooses the node's placement rule (base/colocate.h), which is then in sup->settings. */
+/* Chooses the node's placement rule (base/colocate.h), which is then in sup->node.settings. */
 #ifndef BULKHEAD_SUPERVISOR_COLOCATION_H
 #define BULKHEAD_SUPERVISOR_COLOCATION_H
 
@@ -35,7 +35,5 @@ bool colocation_is_complete(void);
 
 /* Records that the node holds all partitions. */
 void colocation_note_complete(void);
-/* Retries that if it has failed. */
-void colocation_retry(void);
 
 #endif

@@ -12,9 +12,9 @@
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/supervisor/disk.h"
 
-#include "admin/shard_figures.h"
-#include "disk/disk.h"
+#include "shard_figures.h"
 
 #define MARK_NAME "bulkhead.databases"
 
@@ -22,31 +22,32 @@ static bool is_marked; /* at the start */
 
 static void create_mark(const struct supervisor *sup)
 {
-	const int fd = openat(sup->dir_fd, MARK_NAME, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+	const int fd = openat(sup->node.dir_fd, MARK_NAME, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
 
-	if (fd < 0 || close(fd) != 0 || fsync(sup->dir_fd) != 0)
-		fatal(EX_CANTCREAT, "cannot create %s/" MARK_NAME ": %m", sup->dir);
+	if (fd < 0 || close(fd) != 0 || fsync(sup->node.dir_fd) != 0)
+		fatal(EX_CANTCREAT, "cannot create %s/" MARK_NAME ": %m", sup->node.dir);
 }
 
 void databases_open(const struct supervisor *sup)
 {
-	is_marked = faccessat(sup->dir_fd, MARK_NAME, F_OK, 0) == 0;
-	if (is_marked && cluster_mode(&sup->settings).is_member)
+	is_marked = faccessat(sup->node.dir_fd, MARK_NAME, F_OK, 0) == 0;
+	if (is_marked && cluster_mode(&sup->node.settings).is_member)
 		fatal(EX_CONFIG,
 		      "%s was used with more than the %d databases that a cluster replicates. "
 		      "Empty the others, then start once with databases %d and without node-id",
-		      sup->dir, BH_MEMBER_DBS, BH_MEMBER_DBS);
-	if (!is_marked && sup->settings.databases > BH_MEMBER_DBS && !sup->is_dir_read_only)
+		      sup->node.dir, BH_MEMBER_DBS, BH_MEMBER_DBS);
+	if (!is_marked && sup->node.settings.databases > BH_MEMBER_DBS &&
+	    !sup->node.is_dir_read_only)
 		create_mark(sup);
 }
 
 void databases_loaded(const struct supervisor *sup)
 {
-	const unsigned databases = (unsigned)sup->settings.databases;
+	const unsigned databases = (unsigned)sup->node.settings.databases;
 	unsigned needed = 0;
 
-	for (uint32_t shard = 0; shard < sup->shards; shard++) {
-		const struct shardpage *page = shard_figures_page(sup, shard);
+	for (uint32_t shard = 0; shard < sup->node.shards; shard++) {
+		const struct shardpage *page = node_shard_page(&sup->node, shard);
 
 		for (unsigned db = needed; db < shardpage_dbs(page); db++) {
 			if (page->keys[db] != 0)
@@ -58,5 +59,5 @@ void databases_loaded(const struct supervisor *sup)
 			 "cannot select them until you raise it",
 			 needed - 1, databases);
 	if (is_marked && needed <= BH_MEMBER_DBS && databases <= BH_MEMBER_DBS)
-		disk_remove(sup->dir_fd, MARK_NAME);
+		disk_remove(sup->node.dir_fd, MARK_NAME);
 }

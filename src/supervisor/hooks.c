@@ -1,6 +1,5 @@
 #include "hooks.h"
 
-#include "config/settings_sync.h"
 #include "control/handshake.h"
 #include "control/messages.h"
 #include "node.h"
@@ -8,11 +7,12 @@
 #include "process/handover.h"
 #include "process/launch.h"
 #include "process/restart.h"
+#include "settings_sync.h"
 
 static void on_init(struct slot *slot)
 {
 	deaths_init(slot);
-	channel_init(&slot->channel, slot->sup->loop, messages_handle, messages_broken, slot);
+	channel_init(&slot->channel, slot->sup->node.loop, messages_handle, messages_broken, slot);
 }
 
 static int on_spawn(struct slot *slot)
@@ -43,18 +43,38 @@ static const struct slot_hooks slot_hooks = {
 	.changed = on_changed,
 };
 
+static void on_stop(const struct node *node)
+{
+	node_stop(supervisor_of(node));
+}
+
+static void retry_handshakes(const struct node *node)
+{
+	handshake_retry(supervisor_of(node));
+}
+
+static void resume_settings(const struct node *node)
+{
+	settings_sync_resume(supervisor_of(node));
+}
+
+static void change_settings(const struct node *node, const char *text, size_t len)
+{
+	settings_sync_change(supervisor_of(node), text, len);
+}
+
 static const struct node_hooks node_hooks = {
-	.stop = node_stop,
+	.stop = on_stop,
 	.loaded = node_loaded,
 	.helper_ended = node_helper_ended,
 	.switched = node_switched,
-	.retry_handshakes = handshake_retry,
-	.resume_settings = settings_sync_resume,
-	.change_settings = settings_sync_change,
+	.retry_handshakes = retry_handshakes,
+	.resume_settings = resume_settings,
+	.change_settings = change_settings,
 };
 
 void hooks_install(struct supervisor *sup)
 {
 	sup->slot_hooks = &slot_hooks;
-	sup->node_hooks = &node_hooks;
+	sup->node.hooks = &node_hooks;
 }

@@ -2,8 +2,6 @@
 #ifndef BULKHEAD_SUPERVISOR_HOOKS_H
 #define BULKHEAD_SUPERVISOR_HOOKS_H
 
-#include <stddef.h>
-
 struct slot;
 struct supervisor;
 
@@ -19,18 +17,6 @@ struct slot_hooks {
 	void (*trouble)(struct slot *slot);
 	/* Runs last for every event that the policy has not ignored. */
 	void (*changed)(struct slot *slot);
-};
-
-/* Requests to the node as a whole. Each is documented at the function that it names. */
-struct node_hooks {
-	void (*stop)(struct supervisor *sup);             /* node_stop() */
-	void (*loaded)(struct supervisor *sup);           /* node_loaded() */
-	void (*helper_ended)(struct supervisor *sup);     /* node_helper_ended() */
-	void (*switched)(struct supervisor *sup);         /* node_switched() */
-	void (*retry_handshakes)(struct supervisor *sup); /* handshake_retry() */
-	void (*resume_settings)(struct supervisor *sup);  /* settings_sync_resume() */
-	/* settings_sync_change() */
-	void (*change_settings)(struct supervisor *sup, const char *text, size_t len);
 };
 
 /* Must be called before roles_init(). */

@@ -20,10 +20,10 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/admin.h"
+#include "bulkhead/supervisor/fdstore.h"
+#include "bulkhead/supervisor/inherit.h"
 
-#include "systemd/fdstore.h"
 #include "unixsocket.h"
-#include "upgrade/inherit.h"
 
 #define TRIAL_MARK "\nunavailable " /* followed by the errno, the port and the host */
 
@@ -234,14 +234,14 @@ static int listen_unix(const char *name, const char *path, mode_t mode, int back
 /* These are not in the service manager's store: a kept socket may have lost its file. */
 static void open_unix(struct supervisor *sup, int patience_ms)
 {
-	const struct settings *s = &sup->settings;
+	const struct settings *s = &sup->node.settings;
 	mode_t mode = (mode_t)strtoul(s->unixsocketperm, NULL, 8);
 
 	if (s->unixsocket[0])
 		add(sup, LISTENER_UNIX,
 		    listen_unix("unix", s->unixsocket, mode, s->tcp_backlog, patience_ms), false,
 		    s->unixsocket);
-	if (s->port == 0 && sup->listeners > 0 && !sup->is_dir_read_only)
+	if (s->port == 0 && sup->listeners > 0 && !sup->node.is_dir_read_only)
 		add(sup, LISTENER_CTL,
 		    listen_unix("unix-ctl", ADMIN_CLIENT_SOCKET_NAME, 0600, s->tcp_backlog,
 				patience_ms),
@@ -271,7 +271,7 @@ static uint32_t open_extra_port(const struct supervisor *sup, const char *kind,
 			fd = -1;
 		}
 		if (fd < 0)
-			fd = open_patiently(found, sup->settings.tcp_backlog, patience_ms);
+			fd = open_patiently(found, sup->node.settings.tcp_backlog, patience_ms);
 		describe(found, addr->text, port, text);
 		if (found)
 			freeaddrinfo(found);
@@ -316,7 +316,7 @@ static int list_types(const struct settings *s, enum listener_type types[LISTENE
 
 void listeners_open(struct supervisor *sup)
 {
-	const struct settings *s = &sup->settings;
+	const struct settings *s = &sup->node.settings;
 	enum listener_type types[LISTENERS_MAX];
 	int n = list_types(s, types), fds[LISTENERS_MAX], patience_ms = 0;
 	struct addrinfo *found[LISTENERS_MAX];
@@ -328,7 +328,7 @@ void listeners_open(struct supervisor *sup)
 		fds[i] = take_kept_at(&kept, found[i], s->tcp_backlog);
 	}
 	/* Processes of a node whose supervisor died finish what they do before they go. */
-	if (drop_rest(&kept) || sup->is_after_crash)
+	if (drop_rest(&kept) || sup->node.is_after_crash)
 		patience_ms = PATIENCE_MS;
 	for (int i = 0; i < n; i++) {
 		const struct settings_addr *addr = &s->bind.addr[i % s->bind.count];
@@ -352,7 +352,7 @@ void listeners_open(struct supervisor *sup)
 	store_new(sup, &kept);
 	if ((s->port != 0 || s->tls_port != 0) && sup->listeners == 0)
 		fatal(EX_CONFIG, "cannot listen on any address in bind");
-	if (sup->has_gossip && s->peer_port != 0)
+	if (sup->node.has_gossip && s->peer_port != 0)
 		sup->peer_listeners = open_extra_port(sup, "peer", &s->peer_bind, s->peer_port,
 						      patience_ms, false, sup->peer_listener);
 	if (s->admin_port != 0)
@@ -477,7 +477,7 @@ void node_describe(const struct supervisor *sup, char *dst, size_t size)
 	if (sup->listeners == 0)
 		n = (size_t)snprintf(dst, size, "no TCP port");
 	if (n < size)
-		snprintf(dst + n, size - n, ", %u shard%s, %u prox%s", sup->shards,
-			 sup->shards == 1 ? "" : "s", sup->proxies,
-			 sup->proxies == 1 ? "y" : "ies");
+		snprintf(dst + n, size - n, ", %u shard%s, %u prox%s", sup->node.shards,
+			 sup->node.shards == 1 ? "" : "s", sup->node.proxies,
+			 sup->node.proxies == 1 ? "y" : "ies");
 }

@@ -1,89 +1,39 @@
 # supervisor: bulkheadd. It must never link what can parse data from a network, OpenSSL or Lua.
-# Everything but main() is an archive, so that tests can link it.
+# Everything but main() is an archive, so that tests can link it. src/config, src/jobs and src/report
+# add their files to it, because they call the supervisor's base and are called by its top.
 noinst_LIBRARIES += src/supervisor/libsupervisor.a
 SUPERVISOR_LIBS = src/supervisor/libsupervisor.a src/info/libinfo.a src/feed/libfeed.a src/metrics/libmetrics.a \
 	src/log/liblog.a src/mesh/libmesh.a $(COMMAND_LIBS) $(EV_LIBS)
-SUPERVISOR_CPPFLAGS = $(AM_CPPFLAGS) -iquote $(top_srcdir)/src/supervisor
+SUPERVISOR_CPPFLAGS = $(AM_CPPFLAGS) -iquote $(top_srcdir)/src/supervisor \
+	-iquote $(top_srcdir)/src/config -iquote $(top_srcdir)/src/jobs -iquote $(top_srcdir)/src/report
 src_supervisor_libsupervisor_a_SOURCES = \
+	include/bulkhead/supervisor/admin.h \
+	include/bulkhead/supervisor/cgroup.h \
+	include/bulkhead/supervisor/channel.h \
+	include/bulkhead/supervisor/conditions.def \
+	include/bulkhead/supervisor/disk.h \
+	include/bulkhead/supervisor/fdstore.h \
+	include/bulkhead/supervisor/inherit.h \
+	include/bulkhead/supervisor/node.h \
+	include/bulkhead/supervisor/notify.h \
+	include/bulkhead/supervisor/proc.h \
+	include/bulkhead/supervisor/roles.h \
+	include/bulkhead/supervisor/state_file.h \
+	include/bulkhead/supervisor/task.h \
+	include/bulkhead/supervisor/ulimits.h \
 	src/supervisor/admin/admin.c \
 	src/supervisor/admin/admin.h \
 	src/supervisor/admin/admin_commands.c \
 	src/supervisor/admin/admin_commands.h \
-	src/supervisor/admin/age.c \
-	src/supervisor/admin/age.h \
 	src/supervisor/admin/audit_log.c \
 	src/supervisor/admin/audit_log.h \
-	src/supervisor/admin/shard_figures.c \
-	src/supervisor/admin/shard_figures.h \
-	src/supervisor/admin/slot_report.c \
-	src/supervisor/admin/slot_report.h \
-	src/supervisor/admin/status.c \
-	src/supervisor/admin/status.h \
-	src/supervisor/balance/balancer.c \
-	src/supervisor/balance/balancer.h \
-	src/supervisor/balance/cpu_time.c \
-	src/supervisor/balance/cpu_time.h \
-	src/supervisor/balance/packing.c \
-	src/supervisor/balance/packing.h \
+	src/supervisor/admin/member_commands.c \
+	src/supervisor/admin/member_commands.h \
+	src/supervisor/admin/member_requests.c \
+	src/supervisor/admin/member_requests.h \
 	src/supervisor/colocation.c \
 	src/supervisor/colocation.h \
-	src/supervisor/cluster/import_lease.c \
-	src/supervisor/cluster/import_lease.h \
-	src/supervisor/cluster/member_commands.c \
-	src/supervisor/cluster/member_commands.h \
-	src/supervisor/cluster/member_requests.c \
-	src/supervisor/cluster/member_requests.h \
-	src/supervisor/cluster/profile.c \
-	src/supervisor/cluster/profile.h \
-	src/supervisor/cluster/registers.c \
-	src/supervisor/cluster/registers.h \
-	src/supervisor/config/certificates.c \
-	src/supervisor/config/certificates.h \
-	src/supervisor/config/config_files.c \
-	src/supervisor/config/config_files.h \
-	src/supervisor/config/config_report.c \
-	src/supervisor/config/config_report.h \
-	src/supervisor/config/dropped_edits.c \
-	src/supervisor/config/dropped_edits.h \
-	src/supervisor/config/options.c \
-	src/supervisor/config/options.h \
-	src/supervisor/config/overrides.c \
-	src/supervisor/config/overrides.h \
-	src/supervisor/config/password.c \
-	src/supervisor/config/password.h \
-	src/supervisor/config/pending_edits.c \
-	src/supervisor/config/pending_edits.h \
-	src/supervisor/config/replicated_users.c \
-	src/supervisor/config/replicated_users.h \
-	src/supervisor/config/resolve.c \
-	src/supervisor/config/resolve.h \
-	src/supervisor/config/resolve_user.c \
-	src/supervisor/config/resolve_user.h \
-	src/supervisor/config/secret_files.c \
-	src/supervisor/config/secret_files.h \
-	src/supervisor/config/settings_blob.c \
-	src/supervisor/config/settings_blob.h \
-	src/supervisor/config/settings_sync.c \
-	src/supervisor/config/settings_sync.h \
-	src/supervisor/config/users.c \
-	src/supervisor/config/users.h \
-	src/supervisor/config/users_change.c \
-	src/supervisor/config/users_default.c \
-	src/supervisor/config/users_default.h \
-	src/supervisor/config/users_file.c \
-	src/supervisor/config/users_file.h \
-	src/supervisor/config/users_merge.c \
-	src/supervisor/config/users_merge.h \
-	src/supervisor/config/users_save.c \
-	src/supervisor/config/users_save.h \
-	src/supervisor/config/users_text.c \
-	src/supervisor/config/users_text.h \
-	src/supervisor/config/users_version.c \
-	src/supervisor/config/users_version.h \
-	src/supervisor/config/users_wait.c \
-	src/supervisor/config/users_wait.h \
 	src/supervisor/control/channel.c \
-	src/supervisor/control/channel.h \
 	src/supervisor/control/handshake.c \
 	src/supervisor/control/handshake.h \
 	src/supervisor/control/messages.c \
@@ -101,95 +51,18 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/datadir.c \
 	src/supervisor/datadir.h \
 	src/supervisor/disk/disk.c \
-	src/supervisor/disk/disk.h \
 	src/supervisor/disk/state_file.c \
-	src/supervisor/disk/state_file.h \
-	src/supervisor/gossip/cluster_command.c \
-	src/supervisor/gossip/cluster_command.h \
-	src/supervisor/gossip/cluster_secret.c \
-	src/supervisor/gossip/cluster_secret.h \
-	src/supervisor/gossip/cluster_status.c \
-	src/supervisor/gossip/cluster_status.h \
-	src/supervisor/gossip/former_names.c \
-	src/supervisor/gossip/former_names.h \
 	src/supervisor/gossip/gossip.c \
 	src/supervisor/gossip/gossip.h \
-	src/supervisor/gossip/member_file.c \
-	src/supervisor/gossip/member_file.h \
-	src/supervisor/gossip/rollback_file.c \
-	src/supervisor/gossip/rollback_file.h \
-	src/supervisor/gossip/sole_primary.c \
-	src/supervisor/gossip/sole_primary.h \
-	src/supervisor/gossip/unsent_files.c \
-	src/supervisor/gossip/unsent_files.h \
-	src/supervisor/health/checkpoint_watch.c \
-	src/supervisor/health/checkpoint_watch.h \
-	src/supervisor/health/conditions.def \
-	src/supervisor/health/health.c \
-	src/supervisor/health/health.h \
-	src/supervisor/health/readiness.c \
-	src/supervisor/health/readiness.h \
-	src/supervisor/health/request_watch.c \
-	src/supervisor/health/request_watch.h \
-	src/supervisor/health/restore_watch.c \
-	src/supervisor/health/restore_watch.h \
-	src/supervisor/health/saturation.c \
-	src/supervisor/health/saturation.h \
-	src/supervisor/health/wal_watch.c \
-	src/supervisor/health/wal_watch.h \
 	src/supervisor/hooks.c \
 	src/supervisor/hooks.h \
-	src/supervisor/jobs/archiver.c \
-	src/supervisor/jobs/archiver.h \
-	src/supervisor/jobs/escrow.c \
-	src/supervisor/jobs/escrow.h \
-	src/supervisor/jobs/exports.c \
-	src/supervisor/jobs/exports.h \
-	src/supervisor/jobs/follower.c \
-	src/supervisor/jobs/follower.h \
-	src/supervisor/jobs/follower_file.c \
-	src/supervisor/jobs/follower_file.h \
-	src/supervisor/jobs/loader.c \
-	src/supervisor/jobs/loader.h \
-	src/supervisor/jobs/loader_wal.c \
-	src/supervisor/jobs/loader_wal.h \
-	src/supervisor/jobs/migrators.c \
-	src/supervisor/jobs/migrators.h \
-	src/supervisor/jobs/monitor.c \
-	src/supervisor/jobs/monitor.h \
-	src/supervisor/jobs/relay.c \
-	src/supervisor/jobs/relay.h \
-	src/supervisor/jobs/snapshot_files.c \
-	src/supervisor/jobs/snapshot_files.h \
-	src/supervisor/jobs/snapshots.c \
-	src/supervisor/jobs/snapshots.h \
 	src/supervisor/listeners.c \
 	src/supervisor/listeners.h \
 	src/supervisor/logfile.c \
 	src/supervisor/logfile.h \
-	src/supervisor/metrics/colocate_advice.c \
-	src/supervisor/metrics/colocate_advice.h \
-	src/supervisor/metrics/colocate_hint.c \
-	src/supervisor/metrics/colocate_hint.h \
-	src/supervisor/metrics/cross_shard_report.c \
-	src/supervisor/metrics/cross_shard_report.h \
-	src/supervisor/metrics/exposition.c \
-	src/supervisor/metrics/exposition.h \
-	src/supervisor/metrics/hotkeys.c \
-	src/supervisor/metrics/hotkeys.h \
-	src/supervisor/metrics/key_families.c \
-	src/supervisor/metrics/key_families.h \
-	src/supervisor/metrics/spans.c \
-	src/supervisor/metrics/spans.h \
 	src/supervisor/node.c \
 	src/supervisor/node.h \
-	src/supervisor/operations/conflicts.c \
-	src/supervisor/operations/conflicts.h \
-	src/supervisor/operations/operations.c \
-	src/supervisor/operations/operations.def \
-	src/supervisor/operations/operations.h \
 	src/supervisor/process/cgroup.c \
-	src/supervisor/process/cgroup.h \
 	src/supervisor/process/child.c \
 	src/supervisor/process/child.h \
 	src/supervisor/process/crashes.c \
@@ -211,30 +84,20 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/process/probe.c \
 	src/supervisor/process/probe.h \
 	src/supervisor/process/proc.c \
-	src/supervisor/process/proc.h \
 	src/supervisor/process/programs.c \
 	src/supervisor/process/programs.h \
 	src/supervisor/process/restart.c \
 	src/supervisor/process/restart.h \
 	src/supervisor/process/roles.c \
 	src/supervisor/process/roles.h \
-	src/supervisor/process/spawn-local.h \
 	src/supervisor/process/shard_loss.c \
 	src/supervisor/process/shard_loss.h \
 	src/supervisor/process/shutdown.c \
 	src/supervisor/process/shutdown.h \
+	src/supervisor/process/spawn-local.h \
 	src/supervisor/process/spawn.c \
 	src/supervisor/process/spawn.h \
 	src/supervisor/process/ulimits.c \
-	src/supervisor/process/ulimits.h \
-	src/supervisor/reshard/builder.c \
-	src/supervisor/reshard/checks.c \
-	src/supervisor/reshard/reshard-local.h \
-	src/supervisor/reshard/reshard.c \
-	src/supervisor/reshard/reshard.h \
-	src/supervisor/reshard/switch.c \
-	src/supervisor/search/report.c \
-	src/supervisor/search/report.h \
 	src/supervisor/search/saved.c \
 	src/supervisor/search/saved.h \
 	src/supervisor/search/search.c \
@@ -245,27 +108,28 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/shm/clock.h \
 	src/supervisor/shm/memory.c \
 	src/supervisor/shm/memory.h \
+	src/supervisor/shm/nodepage.c \
+	src/supervisor/shm/nodepage.h \
+	src/supervisor/shm/segments.c \
+	src/supervisor/shm/segments.h \
 	src/supervisor/shm/shard_set.c \
 	src/supervisor/shm/shard_set.h \
 	src/supervisor/shm/sync_loan.c \
 	src/supervisor/shm/sync_loan.h \
 	src/supervisor/shm/transient.c \
 	src/supervisor/shm/transient.h \
-	src/supervisor/shm/nodepage.c \
-	src/supervisor/shm/nodepage.h \
-	src/supervisor/shm/segments.c \
-	src/supervisor/shm/segments.h \
 	src/supervisor/superseded.c \
 	src/supervisor/superseded.h \
 	src/supervisor/supervisor.h \
 	src/supervisor/systemd/fdstore.c \
-	src/supervisor/systemd/fdstore.h \
 	src/supervisor/systemd/hold.c \
 	src/supervisor/systemd/hold.h \
 	src/supervisor/systemd/notify.c \
-	src/supervisor/systemd/notify.h \
 	src/supervisor/systemd/unit.c \
 	src/supervisor/systemd/unit.h \
+	src/supervisor/task.c \
+	src/supervisor/tasks.c \
+	src/supervisor/tasks.h \
 	src/supervisor/unixsocket.c \
 	src/supervisor/unixsocket.h \
 	src/supervisor/upgrade/check.c \
@@ -273,22 +137,9 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/upgrade/edits.c \
 	src/supervisor/upgrade/edits.h \
 	src/supervisor/upgrade/inherit.c \
-	src/supervisor/upgrade/inherit.h \
 	src/supervisor/upgrade/state.h \
 	src/supervisor/upgrade/upgrade.c \
-	src/supervisor/upgrade/upgrade.h \
-	src/supervisor/wal/damaged.c \
-	src/supervisor/wal/damaged.h \
-	src/supervisor/wal/kept_spills.c \
-	src/supervisor/wal/kept_spills.h \
-	src/supervisor/wal/logfiles.c \
-	src/supervisor/wal/logfiles.h \
-	src/supervisor/wal/restore.c \
-	src/supervisor/wal/restore.h \
-	src/supervisor/wal/logswitch.c \
-	src/supervisor/wal/logswitch.h \
-	src/supervisor/wal/logswitch_state.c \
-	src/supervisor/wal/logswitch_state.h
+	src/supervisor/upgrade/upgrade.h
 # Where an installed supervisor finds the programs of the roles.
 src_supervisor_libsupervisor_a_CPPFLAGS = $(SUPERVISOR_CPPFLAGS) -DPKGLIBEXECDIR='"$(pkglibexecdir)"' \
 	-DBINDIR='"$(bindir)"'

@@ -7,9 +7,9 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/logfile.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/supervisor/disk.h"
 
-#include "disk/disk.h"
-#include "jobs/monitor.h"
+#include "monitor.h"
 #include "systemd/unit.h"
 
 void logfile_guess_format(void)
@@ -31,7 +31,7 @@ void logfile_set_format(bool is_json)
 
 void logfile_open(const struct supervisor *sup)
 {
-	const char *path = sup->settings.logfile;
+	const char *path = sup->node.settings.logfile;
 	int result;
 
 	if (path[0] == '\0') {
@@ -78,13 +78,13 @@ static void on_checked(struct disk_job *job, int result)
 
 void logfile_tick(struct supervisor *sup)
 {
-	if (sup->settings.logfile[0] == '\0' || check.is_busy)
+	if (sup->node.settings.logfile[0] == '\0' || check.is_busy)
 		return;
 	check.job = (struct disk_job){ .what = "reopening the log file",
 				       .run = reopen,
 				       .done = on_checked };
 	check.sup = sup;
 	check.is_busy = true;
-	memcpy(check.path, sup->settings.logfile, sizeof(check.path));
+	memcpy(check.path, sup->node.settings.logfile, sizeof(check.path));
 	disk_submit(DISK_LOGFILE, &check.job);
 }

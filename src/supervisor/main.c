@@ -34,37 +34,35 @@
 #include "bulkhead/ipc/admin.h"
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/log/names.h"
+#include "bulkhead/supervisor/fdstore.h"
+#include "bulkhead/supervisor/notify.h"
+#include "bulkhead/supervisor/task.h"
+#include "bulkhead/supervisor/ulimits.h"
 
 #include "admin/admin.h"
 #include "admin/admin_commands.h"
 #include "admin/audit_log.h"
+#include "archiver.h"
+#include "certificates.h"
+#include "cluster/member_file.h"
+#include "cluster/rollback_file.h"
+#include "cluster/unsent_files.h"
 #include "colocation.h"
-#include "config/certificates.h"
-#include "config/options.h"
-#include "config/overrides.h"
-#include "config/password.h"
-#include "config/replicated_users.h"
-#include "config/secret_files.h"
-#include "config/users_default.h"
-#include "config/settings_sync.h"
 #include "crossshard/tickets.h"
 #include "databases.h"
 #include "datadir.h"
-#include "gossip/member_file.h"
-#include "gossip/rollback_file.h"
-#include "gossip/unsent_files.h"
+#include "escrow.h"
+#include "exports.h"
+#include "follower.h"
 #include "hooks.h"
-#include "jobs/archiver.h"
-#include "jobs/escrow.h"
-#include "jobs/exports.h"
-#include "jobs/follower.h"
-#include "jobs/loader.h"
-#include "jobs/monitor.h"
-#include "jobs/relay.h"
-#include "jobs/snapshots.h"
 #include "listeners.h"
+#include "loader.h"
 #include "logfile.h"
+#include "monitor.h"
 #include "node.h"
+#include "options.h"
+#include "overrides.h"
+#include "password.h"
 #include "process/crashes.h"
 #include "process/deaths.h"
 #include "process/handover.h"
@@ -72,17 +70,21 @@
 #include "process/programs.h"
 #include "process/roles.h"
 #include "process/spawn.h"
-#include "process/ulimits.h"
+#include "relay.h"
+#include "replicated_users.h"
 #include "search/saved.h"
-#include "superseded.h"
+#include "secret_files.h"
+#include "settings_sync.h"
 #include "shm/clock.h"
 #include "shm/segments.h"
-#include "systemd/fdstore.h"
+#include "snapshots.h"
+#include "superseded.h"
 #include "systemd/hold.h"
-#include "systemd/notify.h"
 #include "systemd/unit.h"
+#include "tasks.h"
 #include "upgrade/check.h"
 #include "upgrade/upgrade.h"
+#include "users_default.h"
 #include "wal/kept_spills.h"
 #include "wal/logfiles.h"
 #include "wal/logswitch.h"
@@ -147,34 +149,35 @@ static void load_settings(struct supervisor *sup)
 	struct buf errors;
 
 	buf_init(&errors);
-	if (!options_load(&sup->options, &sup->settings, &sup->users, &errors)) {
+	if (!options_load(&sup->options, &sup->node.settings, &sup->node.users, &errors)) {
 		options_log_errors(&errors);
 		fatal(EX_CONFIG, "invalid configuration");
 	}
 	buf_free(&errors);
 	if (!sup->options.is_check_only)
-		logfile_set_format(sup->settings.log_format == LOG_FORMAT_JSON);
-	buf_append(&sup->given_users, sup->users.data, sup->users.len);
-	sup->given_settings = sup->settings;
-	if (password_is_ignored(&sup->users, sup->settings.requirepass))
+		logfile_set_format(sup->node.settings.log_format == LOG_FORMAT_JSON);
+	buf_append(&sup->given_users, sup->node.users.data, sup->node.users.len);
+	sup->given_settings = sup->node.settings;
+	if (password_is_ignored(&sup->node.users, sup->node.settings.requirepass))
 		log_warn(PASSWORD_IGNORED);
-	note_default_bind(&sup->settings);
-	settings_warn_ineffective(NULL, &sup->settings);
-	ulimits_check(&sup->settings);
+	note_default_bind(&sup->node.settings);
+	settings_warn_ineffective(NULL, &sup->node.settings);
+	ulimits_check(&sup->node.settings);
 	kernel_check();
 	if (sup->options.is_check_only) {
-		certificates_open(sup, sup->settings.dir);
+		certificates_open(sup, sup->node.settings.dir);
 		if (sup->options.is_upgrade_check)
 			upgrade_check_finish(sup);
 		archiver_check(sup);
 		printf("configuration is good: %d shards, %d proxies, port %d",
-		       sup->settings.shards, sup->settings.proxies, sup->settings.port);
-		if (sup->settings.is_auto[SETTING_ID_node_id])
-			printf(", node-id %d", sup->settings.node_id);
+		       sup->node.settings.shards, sup->node.settings.proxies,
+		       sup->node.settings.port);
+		if (sup->node.settings.is_auto[SETTING_ID_node_id])
+			printf(", node-id %d", sup->node.settings.node_id);
 		printf("\n");
 		exit(0);
 	}
-	settings_apply_log_level(&sup->settings);
+	settings_apply_log_level(&sup->node.settings);
 }
 
 /* Memory, new or an earlier node's, and what the processes that wrote it have left behind. */
@@ -186,17 +189,17 @@ static void open_memory(struct supervisor *sup)
 	saved_indexes_adopt();
 	kept_spills_adopt(sup);
 	segments_open(sup, handover_keeps_link);
-	if (sup->is_adopted)
-		clock_page_resume(sup->segments.clock_map);
+	if (sup->node.is_adopted)
+		clock_page_resume(sup->node.clock_page);
 	else
-		clock_page_init(sup->segments.clock_map);
+		clock_page_init(sup->node.clock_page);
 	tickets_open(sup);
 	crashes_open(sup);
-	if (sup->is_adopted)
+	if (sup->node.is_adopted)
 		deaths_of_earlier_node(sup);
 	/* A new instance reuses the names of request segments, which stale ones would shadow. */
-	err = fdstore_discard(!sup->is_adopted && !nodepage_is_torn(sup));
-	if (err != 0 && !sup->is_adopted && !nodepage_is_torn(sup))
+	err = fdstore_discard(!sup->node.is_adopted && !nodepage_is_torn(sup));
+	if (err != 0 && !sup->node.is_adopted && !nodepage_is_torn(sup))
 		nodepage_tear(sup, "FDSTOREREMOVE", err);
 	if (!sup->loader)
 		nodepage_complete(sup);
@@ -209,10 +212,10 @@ static void create_node(struct supervisor *sup)
 
 	rand_bytes(&seed, sizeof(seed));
 	rng_seed(&sup->rng, seed);
-	sup->started_ms = clock_mono_ms();
+	sup->node.started_ms = clock_mono_ms();
 	/* Not the default loop: that one reaps every child by itself. */
-	sup->loop = ev_loop_new(EVFLAG_AUTO | EVFLAG_NOENV);
-	if (!sup->loop)
+	sup->node.loop = ev_loop_new(EVFLAG_AUTO | EVFLAG_NOENV);
+	if (!sup->node.loop)
 		fatal(EX_OSERR, "libev finds no usable backend");
 	upgrade_adopt_children(sup);
 	spawn_locate(sup);
@@ -221,9 +224,9 @@ static void create_node(struct supervisor *sup)
 	logfile_open(sup);
 	audit_log_open(sup);
 	overrides_restore(sup);
-	if (sup->settings.appendonly && !nodepage_is_kept())
-		log_refuse_unreadable(sup->dir_fd, sup->dir, EX_CANTCREAT);
-	certificates_open(sup, sup->dir);
+	if (sup->node.settings.appendonly && !nodepage_is_kept())
+		log_refuse_unreadable(sup->node.dir_fd, sup->node.dir, EX_CANTCREAT);
+	certificates_open(sup, sup->node.dir);
 	restore_install(sup);
 	datadir_mark_partial(sup);
 	databases_open(sup);
@@ -233,15 +236,15 @@ static void create_node(struct supervisor *sup)
 	users_default_open(sup);
 	rollback_file_open(sup);
 	unsent_files_open();
-	sup->is_adopted = nodepage_open(sup, logfiles_open);
-	if (!sup->is_adopted)
+	sup->node.is_adopted = nodepage_open(sup, logfiles_open);
+	if (!sup->node.is_adopted)
 		hold_end();
 	colocation_start(sup);
 	member_file_begin_run(sup);
-	sup->shards = (uint32_t)sup->settings.shards;
+	sup->node.shards = (uint32_t)sup->node.settings.shards;
 	superseded_start(sup);
-	sup->proxies = (uint32_t)sup->settings.proxies;
-	sup->has_gossip = cluster_mode(&sup->settings).is_member;
+	sup->node.proxies = (uint32_t)sup->node.settings.proxies;
+	sup->node.has_gossip = cluster_mode(&sup->node.settings).is_member;
 	listeners_open(sup);
 	roles_init(sup);
 	admin_fd = fdstore_take(ADMIN_SOCKET_NAME);
@@ -255,6 +258,7 @@ static void create_node(struct supervisor *sup)
 	exports_open(sup);
 	snapshots_open(sup);
 	escrow_open(sup);
+	tasks_open(&sup->node, task_rows, task_count);
 	monitor_open(sup);
 	relay_open(sup);
 	if (sup->loader)
@@ -300,10 +304,11 @@ int main(int argc, char **argv, char **envp)
 	programs_unstore();
 	if (escrow_is_all_durable(sup))
 		nodepage_note_saved(sup);
+	tasks_exit(&sup->node);
 	monitor_close();
 	listeners_close(sup);
 	loader_close(sup);
-	if ((code == 0 || code == ADMIN_EXIT_NOT_ARCHIVED) && sup->was_ready)
+	if ((code == 0 || code == ADMIN_EXIT_NOT_ARCHIVED) && sup->node.was_ready)
 		overrides_discard(sup);
 	datadir_close(sup);
 	return code;

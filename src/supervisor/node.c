@@ -22,60 +22,61 @@
 #include "bulkhead/base/log_queue.h"
 #include "bulkhead/base/proctitle.h"
 #include "bulkhead/ipc/admin.h"
+#include "bulkhead/supervisor/cgroup.h"
+#include "bulkhead/supervisor/disk.h"
+#include "bulkhead/supervisor/notify.h"
+#include "bulkhead/supervisor/task.h"
 
 #include "admin/admin.h"
 #include "admin/audit_log.h"
-#include "admin/status.h"
+#include "archiver.h"
 #include "balance/balancer.h"
+#include "cluster/cluster_command.h"
 #include "cluster/import_lease.h"
+#include "cluster/member_file.h"
 #include "cluster/profile.h"
 #include "cluster/registers.h"
-#include "config/dropped_edits.h"
-#include "config/overrides.h"
-#include "config/secret_files.h"
-#include "config/settings_sync.h"
-#include "config/users_default.h"
-#include "config/users_file.h"
-#include "config/users_wait.h"
+#include "cluster/sole_primary.h"
+#include "cluster/unsent_files.h"
+#include "cluster_status.h"
 #include "control/handshake.h"
 #include "crossshard/publication.h"
 #include "crossshard/tickets.h"
 #include "databases.h"
-#include "disk/disk.h"
-#include "gossip/cluster_command.h"
-#include "gossip/cluster_status.h"
+#include "dropped_edits.h"
+#include "escrow.h"
+#include "exports.h"
+#include "follower.h"
+#include "follower_file.h"
 #include "gossip/gossip.h"
-#include "gossip/member_file.h"
-#include "gossip/sole_primary.h"
-#include "gossip/unsent_files.h"
 #include "health/checkpoint_watch.h"
 #include "health/request_watch.h"
 #include "health/restore_watch.h"
 #include "health/wal_watch.h"
-#include "jobs/archiver.h"
-#include "jobs/escrow.h"
-#include "jobs/exports.h"
-#include "jobs/follower.h"
-#include "jobs/follower_file.h"
-#include "jobs/loader.h"
-#include "jobs/loader_wal.h"
-#include "jobs/relay.h"
-#include "jobs/snapshots.h"
 #include "listeners.h"
-#include "metrics/colocate_hint.h"
+#include "loader.h"
+#include "loader_wal.h"
 #include "logfile.h"
+#include "metrics/colocate_hint.h"
 #include "operations/operations.h"
-#include "process/cgroup.h"
+#include "overrides.h"
 #include "process/heartbeat.h"
 #include "process/roles.h"
 #include "process/shard_loss.h"
 #include "process/shutdown.h"
+#include "relay.h"
 #include "search/saved.h"
 #include "search/search.h"
+#include "secret_files.h"
+#include "settings_sync.h"
 #include "shm/clock.h"
 #include "shm/memory.h"
-#include "systemd/notify.h"
+#include "snapshots.h"
+#include "status.h"
 #include "upgrade/upgrade.h"
+#include "users_default.h"
+#include "users_file.h"
+#include "users_wait.h"
 #include "wal/damaged.h"
 #include "wal/logfiles.h"
 #include "wal/logswitch.h"
@@ -116,7 +117,7 @@ static void stop_all(struct slot *slots, uint32_t n, enum slot_event event)
 /* A primary first hands its partitions over, so that the proxies can still redirect clients. */
 static bool awaits_handover(struct supervisor *sup)
 {
-	return !sup->is_now && clock_mono_ms() < sup->handover_until_ms &&
+	return !sup->node.is_now && clock_mono_ms() < sup->handover_until_ms &&
 	       shutdown_can_hand_over(sup);
 }
 
@@ -133,22 +134,22 @@ static bool awaits_last_jobs(struct supervisor *sup)
 
 static void continue_stop(struct supervisor *sup)
 {
-	if (is_switching_shards(sup) && !sup->is_now)
+	if (is_switching_shards(&sup->node) && !sup->node.is_now)
 		return;
 	if (!sup->are_proxies_stopping) {
 		/* Clients are served meanwhile, so the pause does not grow with the indexes. */
-		if (!sup->is_now && upgrade_is_stopping(&sup->upgrade) &&
+		if (!sup->node.is_now && upgrade_is_stopping(&sup->upgrade) &&
 		    saved_indexes_are_awaited(sup))
 			return;
 		if (upgrade_keeps_memory(&sup->upgrade))
 			sole_primary_begin_pause(sup);
 		/* The relay's clients may still be owed replies by this node's proxies. */
-		if (!relay_stop(sup->is_now) || awaits_handover(sup))
+		if (!relay_stop(sup->node.is_now) || awaits_handover(sup))
 			return;
 		sup->are_proxies_stopping = true;
-		stop_all(sup->proxy, sup->proxies, SLOT_SHUTDOWN);
+		stop_all(sup->proxy, sup->node.proxies, SLOT_SHUTDOWN);
 	}
-	if (!are_down(sup->proxy, sup->proxies))
+	if (!are_down(sup->proxy, sup->node.proxies))
 		return;
 	if (!sup->are_proxies_gone) {
 		sup->are_proxies_gone = true;
@@ -157,31 +158,31 @@ static void continue_stop(struct supervisor *sup)
 	}
 	if (!are_down(&sup->gossip, 1))
 		return;
-	if (!sup->is_now && !upgrade_is_stopping(&sup->upgrade) && snapshots_finish(sup))
+	if (!sup->node.is_now && !upgrade_is_stopping(&sup->upgrade) && snapshots_finish(sup))
 		return;
 	if (!sup->is_gossip_gone) {
 		sup->is_gossip_gone = true;
 		log_info("all proxies have stopped; stopping the workers");
 		upgrade_tell_workers(sup);
-		stop_all(sup->worker, sup->shards, SLOT_SHUTDOWN);
+		stop_all(sup->worker, sup->node.shards, SLOT_SHUTDOWN);
 	}
-	if (are_down(sup->worker, sup->shards) && are_down(&sup->search, 1) &&
-	    (sup->is_now || !awaits_last_jobs(sup)))
-		ev_break(sup->loop, EVBREAK_ALL);
+	if (are_down(sup->worker, sup->node.shards) && are_down(&sup->search, 1) &&
+	    (sup->node.is_now || !awaits_last_jobs(sup)))
+		ev_break(sup->node.loop, EVBREAK_ALL);
 }
 
 void node_stop(struct supervisor *sup)
 {
-	const struct settings *s = &sup->settings;
+	const struct settings *s = &sup->node.settings;
 	uint64_t longest_ms = 3 * ((uint64_t)s->shutdown_deadline_ms + 2 * KILL_MS) + HANDOVER_MS +
-			      (sup->has_gossip ? (uint64_t)s->shutdown_timeout * 1000 : 0);
+			      (sup->node.has_gossip ? (uint64_t)s->shutdown_timeout * 1000 : 0);
 
-	if (sup->is_stopping) {
+	if (sup->node.is_stopping) {
 		upgrade_cancel(sup);
-		sup->segments.clock_map->shutdown.is_final = true;
+		sup->node.clock_page->shutdown.is_final = true;
 		return;
 	}
-	sup->is_stopping = true;
+	sup->node.is_stopping = true;
 	follower_file_tick(sup);
 	operations_review(sup);
 	log_info("stopping: the proxies finish their requests first");
@@ -194,9 +195,9 @@ void node_stop(struct supervisor *sup)
 		    (unsigned long long)longest_ms * 1000);
 	if (!upgrade_is_stopping(&sup->upgrade) || sup->upgrade.kind == OPERATION_NODE_RESTART) {
 		const uint64_t now_ms = clock_mono_ms(),
-			       until_ms = sup->segments.clock_map->shutdown.until_ms;
+			       until_ms = sup->node.clock_page->shutdown.until_ms;
 
-		sup->segments.clock_map->shutdown.is_final = true;
+		sup->node.clock_page->shutdown.is_final = true;
 		sup->handover_until_ms = (until_ms > now_ms ? until_ms : now_ms) + HANDOVER_MS;
 	}
 	if (upgrade_is_for(&sup->upgrade, OPERATION_UPGRADE) ||
@@ -208,15 +209,15 @@ void node_stop(struct supervisor *sup)
 /* Stops without waiting for anybody. */
 static void stop_now(struct supervisor *sup)
 {
-	if (sup->is_now)
+	if (sup->node.is_now)
 		return;
 	log_warn("stopping immediately: sending SIGKILL to all child processes");
 	node_stop(sup);
-	sup->is_now = true;
-	stop_all(sup->proxy, sup->proxies, SLOT_SHUTDOWN_NOW);
+	sup->node.is_now = true;
+	stop_all(sup->proxy, sup->node.proxies, SLOT_SHUTDOWN_NOW);
 	slot_event(&sup->gossip, SLOT_SHUTDOWN_NOW);
 	slot_event(&sup->search, SLOT_SHUTDOWN_NOW);
-	stop_all(sup->worker, sup->shards, SLOT_SHUTDOWN_NOW);
+	stop_all(sup->worker, sup->node.shards, SLOT_SHUTDOWN_NOW);
 	continue_stop(sup);
 }
 
@@ -227,7 +228,7 @@ static bool awaits_cluster(const struct supervisor *sup)
 {
 	static struct gossip_status status;
 
-	return gossippage_status(sup->segments.gossip_map, clock_mono_ms(), &status) &&
+	return gossippage_status(sup->node.gossip_page, clock_mono_ms(), &status) &&
 	       status.mesh.awaits_cluster;
 }
 
@@ -235,10 +236,10 @@ static bool awaits_cluster(const struct supervisor *sup)
  * the next node too early. But the first node of a new cluster needs the next one to be started. */
 static void notify_ready(struct supervisor *sup)
 {
-	const uint32_t up = count_up(sup), all = sup->proxies + sup->shards;
+	const uint32_t up = count_up(sup), all = sup->node.proxies + sup->node.shards;
 	char text[1024];
 
-	if (!sup->was_ready || sup->has_notified || sup->is_stopping ||
+	if (!sup->node.was_ready || sup->has_notified || sup->node.is_stopping ||
 	    (gossip_catch_up(sup) == MESH_SYNCING && !awaits_cluster(sup)))
 		return;
 	sup->has_notified = true;
@@ -251,12 +252,12 @@ static void notify_ready(struct supervisor *sup)
 
 static void become_ready(struct supervisor *sup)
 {
-	const uint32_t up = count_up(sup), all = sup->proxies + sup->shards;
+	const uint32_t up = count_up(sup), all = sup->node.proxies + sup->node.shards;
 	char text[1024];
 
-	sup->was_ready = true;
+	sup->node.was_ready = true;
 	memory_measure(sup); /* the last one may be older than the processes */
-	sup->segments.clock_map->start.ready_mono_ms = clock_mono_ms();
+	sup->node.clock_page->start.ready_mono_ms = clock_mono_ms();
 	escrow_discharge(sup);
 	if (up == all)
 		databases_loaded(sup);
@@ -266,7 +267,7 @@ static void become_ready(struct supervisor *sup)
 	upgrade_complete(sup, up < all);
 	if (up < all)
 		log_warn("degraded: %u of %u shards are down; see bulkheadctl health", all - up,
-			 sup->shards);
+			 sup->node.shards);
 	notify_ready(sup);
 }
 
@@ -282,7 +283,7 @@ static bool is_startup_complete(struct supervisor *sup)
 			slot->policy.state == SLOT_HELD || slot->policy.failures > 1;
 
 		if (role_is_essential(slot->role) && slot->policy.state != SLOT_UP &&
-		    !(slot->role == ROLE_WORKER && sup->is_adopted && has_failed))
+		    !(slot->role == ROLE_WORKER && sup->node.is_adopted && has_failed))
 			return false;
 	}
 	return !sup->loader;
@@ -290,35 +291,40 @@ static bool is_startup_complete(struct supervisor *sup)
 
 static void report_status(struct supervisor *sup)
 {
-	uint32_t up = count_up(sup), all = sup->proxies + sup->shards;
+	uint32_t up = count_up(sup), all = sup->node.proxies + sup->node.shards;
 
-	if (!sup->was_ready && is_startup_complete(sup))
+	if (!sup->node.was_ready && is_startup_complete(sup))
 		become_ready(sup);
 	else if (up != sup->last_up)
 		notify_send("STATUS=%s%u of %u processes are up",
-			    sup->was_ready && up < all ? "Degraded: " : "", up, all);
+			    sup->node.was_ready && up < all ? "Degraded: " : "", up, all);
 	sup->last_up = up;
 }
 
-void node_loaded(struct supervisor *sup)
+void node_loaded(const struct node *node)
 {
+	struct supervisor *sup = supervisor_of(node);
+
 	archiver_open(sup);
 	snapshots_loaded(sup);
 	if (is_startup_complete(sup))
 		become_ready(sup);
 }
 
-void node_helper_ended(struct supervisor *sup)
+void node_helper_ended(const struct node *node)
 {
-	if (sup->is_stopping)
+	struct supervisor *sup = supervisor_of(node);
+
+	if (sup->node.is_stopping)
 		continue_stop(sup);
 }
 
-void node_switched(struct supervisor *sup)
+void node_switched(const struct node *node)
 {
+	struct supervisor *sup = supervisor_of(node);
 	char text[1024];
 
-	if (sup->is_stopping) {
+	if (sup->node.is_stopping) {
 		continue_stop(sup);
 		return;
 	}
@@ -336,13 +342,13 @@ void node_slot_changed(struct slot *slot)
 		shard_loss_prepare_exit(slot);
 		stop_now(sup);
 	}
-	if (sup->is_stopping) {
+	if (sup->node.is_stopping) {
 		continue_stop(sup);
 		return;
 	}
-	if (!role_is_essential(slot->role) || is_switching_shards(sup))
+	if (!role_is_essential(slot->role) || is_switching_shards(&sup->node))
 		return;
-	if (!sup->was_ready && !sup->is_adopted && slot->policy.state == SLOT_HELD &&
+	if (!sup->node.was_ready && !sup->node.is_adopted && slot->policy.state == SLOT_HELD &&
 	    !damaged_awaits_repair(slot)) {
 		log_error("the node cannot start: %s failed to start", slot_name(slot));
 		sup->exit_code = EX_CONFIG;
@@ -363,15 +369,15 @@ static void ask_for_patience(struct supervisor *sup)
 
 	if (now_ms - sup->patience_ms < PATIENCE_EVERY_MS)
 		return;
-	if (is_shutting_down(sup) && !disk_stall(&stalled_ms) &&
+	if (is_shutting_down(&sup->node) && !disk_stall(&stalled_ms) &&
 	    (exports_pid(sup) != 0 || snapshots_are_busy(sup) || archiver_is_finishing(sup))) {
 		sup->patience_ms = now_ms;
 		notify_send("EXTEND_TIMEOUT_USEC=%d", PATIENCE_MS * 1000);
 	}
-	if (sup->has_notified || sup->is_stopping)
+	if (sup->has_notified || sup->node.is_stopping)
 		return;
 	sup->patience_ms = now_ms;
-	if (sup->was_ready) {
+	if (sup->node.was_ready) {
 		notify_send("STATUS=Catching up with peers\nEXTEND_TIMEOUT_USEC=%d",
 			    PATIENCE_MS * 1000);
 		return;
@@ -398,6 +404,7 @@ static void on_tick(struct ev_loop *loop, ev_timer *w, int events)
 	(void)loop;
 	(void)events;
 	sup->last_tick_ms = now_ms;
+	sup->node.tick_ms = elapsed_ms;
 	roles_assert_slots(sup);
 	clock_log_step();
 	if (cgroup_tick())
@@ -416,17 +423,13 @@ static void on_tick(struct ev_loop *loop, ev_timer *w, int events)
 	gossip_reconcile(sup);
 	search_reconcile(sup);
 	disk_tick(elapsed_ms < 2 * TICK_MS ? elapsed_ms : 2 * TICK_MS);
-	overrides_retry();
 	secret_files_tick(sup);
 	audit_log_flush();
-	member_file_retry();
 	unsent_files_tick();
 	follower_file_tick(sup);
 	cluster_command_tick(sup);
 	settings_sync_tick(sup);
-	if (sup->has_gossip) {
-		users_file_retry();
-		dropped_edits_retry();
+	if (sup->node.has_gossip) {
 		if (users_default_needs_restart(sup))
 			upgrade_adopt_local_users(sup);
 		profile_tick(sup,
@@ -438,19 +441,20 @@ static void on_tick(struct ev_loop *loop, ev_timer *w, int events)
 		registers_tick(sup);
 	}
 	relay_tick(sup);
-	if (sup->is_stopping && !sup->are_proxies_stopping)
+	if (sup->node.is_stopping && !sup->are_proxies_stopping)
 		continue_stop(sup);
-	if (sup->loader && count_up(sup) == sup->proxies + sup->shards)
+	if (sup->loader && count_up(sup) == sup->node.proxies + sup->node.shards)
 		loader_start(sup);
-	if (count_up(sup) == sup->proxies + sup->shards)
+	if (count_up(sup) == sup->node.proxies + sup->node.shards)
 		follower_turn(sup, settings_sync_is_busy(sup));
 	logfiles_tick(sup);
 	damaged_tick(sup);
 	logswitch_turn(sup);
-	if (!is_switching_shards(sup)) {
+	if (!is_switching_shards(&sup->node)) {
 		escrow_turn(sup);
 		snapshots_turn(sup);
 	}
+	tasks_tick(&sup->node);
 	logfile_tick(sup);
 	shutdown_tick(sup);
 	operations_review(sup);
@@ -487,7 +491,7 @@ static void on_interrupt(struct ev_loop *loop, ev_signal *w, int events)
 	(void)loop;
 	(void)events;
 	audit_signal(w->signum);
-	if (is_shutting_down(sup)) {
+	if (is_shutting_down(&sup->node)) {
 		stop_now(sup);
 		return;
 	}
@@ -526,10 +530,10 @@ static void watch_signals(struct supervisor *sup)
 	ev_signal_init(&sup->on_quit, on_terminate, SIGQUIT);
 	ev_signal_init(&sup->on_hup, on_hangup, SIGHUP);
 	sup->on_int.data = sup->on_term.data = sup->on_quit.data = sup->on_hup.data = sup;
-	ev_signal_start(sup->loop, &sup->on_int);
-	ev_signal_start(sup->loop, &sup->on_term);
-	ev_signal_start(sup->loop, &sup->on_quit);
-	ev_signal_start(sup->loop, &sup->on_hup);
+	ev_signal_start(sup->node.loop, &sup->on_int);
+	ev_signal_start(sup->node.loop, &sup->on_term);
+	ev_signal_start(sup->node.loop, &sup->on_quit);
+	ev_signal_start(sup->node.loop, &sup->on_hup);
 }
 
 static void start_timers(struct supervisor *sup)
@@ -539,25 +543,25 @@ static void start_timers(struct supervisor *sup)
 	sup->last_tick_ms = clock_mono_ms();
 	ev_timer_init(&sup->tick, on_tick, TICK_MS / 1000.0, TICK_MS / 1000.0);
 	sup->tick.data = sup;
-	ev_timer_start(sup->loop, &sup->tick);
+	ev_timer_start(sup->node.loop, &sup->tick);
 	if (watchdog_ms > 0) {
 		ev_timer_init(&sup->watchdog, on_watchdog, 0.0, watchdog_ms / 1000.0);
-		ev_timer_start(sup->loop, &sup->watchdog);
+		ev_timer_start(sup->node.loop, &sup->watchdog);
 	}
 }
 
 int node_run(struct supervisor *sup)
 {
-	loader_wal_note_start(sup->dir_fd);
+	loader_wal_note_start(sup->node.dir_fd);
 	watch_signals(sup);
 	start_timers(sup);
 	memory_probe_pages(sup);
 	search_reserve_memory(sup);
 	memory_measure(sup);
 	log_queue_start();
-	disk_start(sup->loop);
+	disk_start(sup->node.loop);
 	roles_start(sup);
-	ev_run(sup->loop, 0);
+	ev_run(sup->node.loop, 0);
 	disk_stop();
 	if (upgrade_is_stopping(&sup->upgrade))
 		overrides_hand_over(sup);
@@ -567,10 +571,10 @@ int node_run(struct supervisor *sup)
 	early_exit_finish();
 	const char *warning = archiver_close(sup);
 
-	if (warning && sup->was_ready && sup->exit_code == 0)
+	if (warning && sup->node.was_ready && sup->exit_code == 0)
 		sup->exit_code = ADMIN_EXIT_NOT_ARCHIVED;
-	if (sup->exit_code == 0 && sup->settings.appendonly)
-		loader_wal_note_stop(sup->dir_fd);
+	if (sup->exit_code == 0 && sup->node.settings.appendonly)
+		loader_wal_note_stop(sup->node.dir_fd);
 	admin_stopped(sup, warning);
 	audit_log_close();
 	log_info("stopped");

@@ -1,6 +1,6 @@
 /* The node's life: start, banner, stop. */
-#ifndef BULKHEAD_SUPERVISOR_NODE_H
-#define BULKHEAD_SUPERVISOR_NODE_H
+#ifndef BULKHEAD_SUPERVISOR_NODE_LOCAL_H
+#define BULKHEAD_SUPERVISOR_NODE_LOCAL_H
 
 #include "supervisor.h"
 
@@ -13,13 +13,9 @@ void node_stop(struct supervisor *sup);
 /* A slot's state may have changed. */
 void node_slot_changed(struct slot *slot);
 
-/* One that snapshots_finish(), escrow_finish() or exports_finish() waits for, maybe. */
-void node_helper_ended(struct supervisor *sup);
-
-/* Completes the start after Redis files have been loaded (loader.h). */
-void node_loaded(struct supervisor *sup);
-
-/* A reshard has ended its pause, with the new shards or the old ones. */
-void node_switched(struct supervisor *sup);
+/* See struct node_hooks. */
+void node_helper_ended(const struct node *node);
+void node_loaded(const struct node *node);
+void node_switched(const struct node *node);
 
 #endif

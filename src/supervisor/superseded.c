@@ -11,8 +11,7 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
-
-#include "disk/state_file.h"
+#include "bulkhead/supervisor/state_file.h"
 
 #define SHARDS_NAME "bulkhead.shards"
 #define RULE_NAME "bulkhead.colocate"
@@ -39,10 +38,18 @@ enum { RECORDS = 2 };
 static struct record records[RECORDS] = {
 	{ .id = SETTING_ID_shards,
 	  .separator = " ",
-	  .file = { SHARDS_NAME, "writing " SHARDS_NAME, on_saved, &records[0] } },
+	  .file = { .name = SHARDS_NAME,
+		    .what = "writing " SHARDS_NAME,
+		    .on_saved = on_saved,
+		    .arg = &records[0],
+		    .is_tried_once = true } },
 	{ .id = SETTING_ID_colocate,
 	  .separator = "\n",
-	  .file = { RULE_NAME, "writing " RULE_NAME, on_saved, &records[1] } },
+	  .file = { .name = RULE_NAME,
+		    .what = "writing " RULE_NAME,
+		    .on_saved = on_saved,
+		    .arg = &records[1],
+		    .is_tried_once = true } },
 };
 
 static struct record *record_of(enum settings_id id)
@@ -114,7 +121,7 @@ void superseded_replace(const struct supervisor *sup, struct settings *files)
 	char value[SETTINGS_VALUE_MAX];
 
 	for (const struct record *r = records; r < records + RECORDS; r++) {
-		settings_get(&sup->settings, r->id, value);
+		settings_get(&sup->node.settings, r->id, value);
 		if (is_superseded_in(files, r->id))
 			(void)set(files, r->id, value);
 	}
@@ -127,7 +134,7 @@ static bool parse(struct record *r, const struct supervisor *sup, struct buf *te
 {
 	if (text->len == 0 || text->data[text->len - 1] != '\n')
 		return false;
-	struct settings trial = sup->settings;
+	struct settings trial = sup->node.settings;
 	bool is_valid = true;
 
 	text->data[text->len - 1] = '\0';
@@ -144,7 +151,7 @@ static bool parse(struct record *r, const struct supervisor *sup, struct buf *te
 
 static void open_record(struct record *r, struct supervisor *sup)
 {
-	struct settings *s = &sup->settings;
+	struct settings *s = &sup->node.settings;
 	struct buf text = { 0 };
 	const int err = io_read_file(r->file.name, FILE_BYTES_MAX, &text);
 	const bool needs_slots =
@@ -152,8 +159,8 @@ static void open_record(struct record *r, struct supervisor *sup)
 
 	r->has_file = err != -ENOENT;
 	if (r->has_file && (err != 0 || !parse(r, sup, &text)))
-		fatal(EX_CONFIG, "cannot read %s/%s: %s; set %s and remove that file", sup->dir,
-		      r->file.name, err != 0 ? strerror(-err) : "it is corrupt",
+		fatal(EX_CONFIG, "cannot read %s/%s: %s; set %s and remove that file",
+		      sup->node.dir, r->file.name, err != 0 ? strerror(-err) : "it is corrupt",
 		      settings_name(r->id));
 	if (r->has_file && !needs_slots && (s->is_auto[r->id] || is_superseded_in(s, r->id)))
 		s->is_auto[r->id] = set(s, r->id, text.data);
@@ -170,16 +177,17 @@ static void warn_of_configuration(const struct supervisor *sup, enum settings_id
 {
 	const struct settings *given = &sup->given_settings;
 
-	if (id == SETTING_ID_shards && given->shards != (int)sup->shards)
+	if (id == SETTING_ID_shards && given->shards != (int)sup->node.shards)
 		log_warn("the configuration has shards = %d, but the node keeps the %u shards of "
 			 "its last reshard; set shards = %u, or run bulkheadctl reshard %d, or "
 			 "remove %s/" SHARDS_NAME " to reshard at the next start",
-			 given->shards, sup->shards, sup->shards, given->shards, sup->dir);
-	if (id == SETTING_ID_colocate && strcmp(given->colocate, sup->settings.colocate) != 0)
+			 given->shards, sup->node.shards, sup->node.shards, given->shards,
+			 sup->node.dir);
+	if (id == SETTING_ID_colocate && strcmp(given->colocate, sup->node.settings.colocate) != 0)
 		log_warn("the configuration has colocate '%.64s', but the node keeps the rule of "
 			 "its last reshard; remove %s/" RULE_NAME
 			 " to apply the configured rule at the next start, or set colocate = %s",
-			 given->colocate, sup->dir, sup->settings.colocate);
+			 given->colocate, sup->node.dir, sup->node.settings.colocate);
 }
 
 void superseded_start(struct supervisor *sup)
@@ -187,7 +195,7 @@ void superseded_start(struct supervisor *sup)
 	const struct settings *given = &sup->given_settings;
 
 	for (const struct record *r = records; r < records + RECORDS; r++) {
-		sup->settings.is_auto[r->id] = given->is_auto[r->id];
+		sup->node.settings.is_auto[r->id] = given->is_auto[r->id];
 		if (!given->is_auto[r->id] && is_superseded_in(given, r->id))
 			warn_of_configuration(sup, r->id);
 		if (r->has_file)
@@ -205,7 +213,7 @@ void superseded_save(const struct supervisor *sup, enum settings_id id, bool wil
 	struct buf text = { 0 };
 
 	settings_get(&sup->given_settings, id, given);
-	settings_get(&sup->settings, id, used);
+	settings_get(&sup->node.settings, id, used);
 	if (will_change)
 		add(r, used);
 	if (will_change && is_named)

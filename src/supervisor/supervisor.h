@@ -11,23 +11,11 @@
 #ifndef BULKHEAD_SUPERVISOR_SUPERVISOR_H
 #define BULKHEAD_SUPERVISOR_SUPERVISOR_H
 
-#include <ev.h>
-#include <stdbool.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <sys/types.h>
-
 #include "bulkhead/base/list.h"
 #include "bulkhead/base/rand.h"
-#include "bulkhead/base/settings.h"
-#include "bulkhead/ipc/clockpage.h"
-#include "bulkhead/ipc/control.h"
-#include "bulkhead/ipc/crashpage.h"
-#include "bulkhead/ipc/limits.h"
-#include "bulkhead/ipc/proxypage.h"
+#include "bulkhead/supervisor/channel.h"
+#include "bulkhead/supervisor/roles.h"
 
-#include "admin/shard_figures.h"
-#include "control/channel.h"
 #include "crossshard/publication.h"
 #include "health/checkpoint_watch.h"
 #include "health/request_watch.h"
@@ -36,21 +24,15 @@
 #include "process/child.h"
 #include "process/early_exit.h"
 #include "process/policy.h"
+#include "shard_figures.h"
 #include "shm/nodepage.h"
 #include "upgrade/state.h"
 
-#if defined(HEADER_SSL_H) || defined(OPENSSL_SSL_H) || defined(lua_h)
-#error "the supervisor must not contain OpenSSL or Lua"
-#endif
-
 enum {
-	SLOTS_MAX = BH_PROXIES_MAX + BH_SHARDS_MAX + 2,
-	SLOT_REASON_MAX = 512,
 	/* port, tls-port, sentinel-port and primary-port; unixsocket and that of bulkheadctl */
 	LISTENERS_MAX = 4 * SETTINGS_ADDRS_MAX + 2,
 	LISTENER_TEXT_MAX = 108, /* the path of a Unix socket */
 
-	TICK_MS = 200,       /* clock page, heartbeats */
 	HELLO_MS = 10000,    /* exec to HELLO */
 	READY_MS = 60000,    /* GO to READY, where nothing has to be loaded */
 	KILL_MS = 5000,      /* SIGABRT or SIGTERM to SIGKILL */
@@ -141,7 +123,6 @@ struct request_generation {
 
 struct proxy_segments {
 	int page, page_ro;
-	const struct proxypage *page_map;
 	int bell;
 	struct request_generation
 		requests[BH_RING_GENERATIONS]; /* by generation % BH_RING_GENERATIONS */
@@ -154,12 +135,9 @@ struct segments {
 	int node;
 	struct nodepage *node_map;
 	int clock, clock_ro;
-	struct clockpage *clock_map;
 	struct crash_log *crashes_map;
 	int gossip, gossip_ro, gossip_bell;
-	const struct gossippage *gossip_map;
 	int search, search_ro;
-	const struct searchpage *search_map;
 	struct shard_segments shard[BH_SHARDS_MAX];
 	struct proxy_segments proxy[BH_PROXIES_MAX];
 };
@@ -234,26 +212,17 @@ struct follower;      /* follower.c */
 struct loader;        /* loader.c */
 
 struct supervisor {
-	struct ev_loop *loop;
+	struct node node;
 	const struct slot_hooks *slot_hooks;
-	const struct node_hooks *node_hooks;
 	struct options options;
-	struct settings settings; /* in force: every live role has acknowledged it */
-	struct buf users;         /* likewise: users.h */
-	struct buf given_users;   /* those that the files gave last */
+	struct buf given_users; /* those that the files gave last */
 
 	struct settings given_settings; /* from the files and the command line */
 
 	struct rng rng; /* jitter */
-	char dir[1024]; /* absolute */
-	int dir_fd, lock_fd;
-	bool is_dir_read_only; /* a cache without lock, control socket and state files */
-	int lifeline_fd;       /* nodepage.h */
-	bool is_adopted;       /* the segments are an earlier node's */
-	bool is_after_crash;   /* the last node in this directory did not end in order */
-	uint64_t started_ms;   /* monotonic */
+	int lock_fd;
+	int lifeline_fd; /* nodepage.h */
 
-	uint32_t shards, proxies;
 	struct slot worker[BH_SHARDS_MAX];
 	struct slot proxy[BH_PROXIES_MAX];
 	struct segments segments;
@@ -262,13 +231,11 @@ struct supervisor {
 	uint32_t admin_listeners;
 	int admin_listener[SETTINGS_ADDRS_MAX]; /* of admin-port */
 
-	bool has_gossip; /* node-id is set; otherwise the slot stays SLOT_DOWN */
 	struct slot gossip;
 	struct dialer dialer;
 	uint32_t peer_listeners;
 	int peer_listener[SETTINGS_ADDRS_MAX];
 
-	bool has_search; /* there are indexes; otherwise the slot stays SLOT_DOWN */
 	struct slot search;
 
 	struct shard_rates rates;
@@ -277,7 +244,6 @@ struct supervisor {
 	struct checkpoint_watch checkpoint_watch[BH_SHARDS_MAX];
 	struct logswitch log;
 	struct upgrade_state upgrade;
-	bool has_reshard; /* one is running: reshard/reshard.h */
 	struct settings_sync *sync;
 	struct crash_log *crashes;
 	struct admin *admin;
@@ -289,10 +255,7 @@ struct supervisor {
 	struct archiver *archiver; /* NULL: there is no archive */
 	unsigned migrators;        /* that run: migrators.c */
 
-	bool was_ready;    /* startup has completed, perhaps with shards down */
-	bool has_notified; /* systemd of that */
-	bool is_stopping;
-	bool is_now;                /* the second SIGINT came: nobody is waited for */
+	bool has_notified;          /* systemd of node.was_ready */
 	uint64_t handover_until_ms; /* a stop waits so long for other nodes to become primary */
 	bool are_proxies_stopping;
 	bool are_proxies_gone, is_gossip_gone;
@@ -311,7 +274,7 @@ struct supervisor {
 
 static inline uint32_t supervisor_slot_count(const struct supervisor *sup)
 {
-	return sup->proxies + sup->shards + sup->has_gossip + sup->has_search;
+	return sup->node.proxies + sup->node.shards + sup->node.has_gossip + sup->node.has_search;
 }
 
 /* Visits every slot: proxies, workers, gossip, search. `i` is a scratch counter. */
@@ -321,31 +284,17 @@ static inline uint32_t supervisor_slot_count(const struct supervisor *sup)
 
 static inline struct slot *supervisor_slot(struct supervisor *sup, uint32_t i)
 {
-	if (i == sup->proxies + sup->shards + sup->has_gossip)
+	if (i == sup->node.proxies + sup->node.shards + sup->node.has_gossip)
 		return &sup->search;
-	if (i == sup->proxies + sup->shards)
+	if (i == sup->node.proxies + sup->node.shards)
 		return &sup->gossip;
-	return i < sup->proxies ? &sup->proxy[i] : &sup->worker[i - sup->proxies];
+	return i < sup->node.proxies ? &sup->proxy[i] : &sup->worker[i - sup->node.proxies];
 }
 
-/* Returns true for the roles that plain commands need. The start of the node and changes of its
- * settings wait only for them, and only their state passes to the next supervisor. */
-static inline bool role_is_essential(enum role role)
+/* Returns the supervisor that embeds the node. */
+static inline struct supervisor *supervisor_of(const struct node *node)
 {
-	return role == ROLE_PROXY || role == ROLE_WORKER;
-}
-
-/* Unlike `is_stopping`, this includes the wait for lagging peers (process/shutdown.h). */
-static inline bool is_shutting_down(const struct supervisor *sup)
-{
-	return sup->is_stopping || sup->segments.clock_map->shutdown.is_waiting;
-}
-
-/* Returns true while a reshard has paused the clients. Nothing that depends on the shards may begin
- * then, because they are about to be replaced. */
-static inline bool is_switching_shards(const struct supervisor *sup)
-{
-	return sup->has_reshard && sup->segments.clock_map->is_resharding;
+	return (struct supervisor *)((uintptr_t)node - offsetof(struct supervisor, node));
 }
 
 #endif

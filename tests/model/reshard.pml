@@ -1,5 +1,5 @@
 /*
- * The switch of an online reshard (supervisor/reshard/switch.c).
+ * The switch of an online reshard (jobs/reshard/switch.c).
  *
  * Each of two proxies has a client that writes, and one that is blocked; that of proxy 0 came first.
  * Every write serves one blocked client. A set of shards is one worker here, and its data is the

@@ -16,7 +16,7 @@ from monitoring import parse, request
 from support.disks import file_size_limit
 from support.health import await_conditions, conditions
 
-ROWS = re.findall(r'^CONDITION\(\w+, "(\w+)", (\w+)\)', (harness.TOP / "src/supervisor/health/conditions.def").read_text(), re.M)
+ROWS = re.findall(r'^CONDITION\(\w+, "(\w+)", (\w+)\)', (harness.TOP / "include/bulkhead/supervisor/conditions.def").read_text(), re.M)
 SEVERITY = {name: "error" if severity == "ERROR" else "warning" for name, severity in ROWS}
 IMPAIRING = {name for name, severity in ROWS if severity == "HARM"}
 

@@ -338,7 +338,7 @@ static inline struct sim_file *sim_make(uint32_t shard, enum sim_kind kind, uint
 	return f;
 }
 
-/* ---- what the supervisor does for a worker (supervisor/wal/logfiles.c) ---- */
+/* ---- what the supervisor does for a worker (jobs/wal/logfiles.c) ---- */
 
 /* LOG_NEXT */
 static inline struct wal_file sim_next(uint32_t shard)

@@ -15,7 +15,7 @@ static uint8_t segment[CRASHLOG_BYTES] __attribute__((aligned(64)));
 static void start(void)
 {
 	sup = mem_calloc(1, sizeof(*sup));
-	sup->settings.quarantine_seconds = 90;
+	sup->node.settings.quarantine_seconds = 90;
 	memset(segment, 0, sizeof(segment));
 	sup->segments.crashes_map = (void *)segment;
 	crashes_open(sup);
@@ -26,7 +26,7 @@ static void next_supervisor(void)
 {
 	mem_free(sup);
 	sup = mem_calloc(1, sizeof(*sup));
-	sup->settings.quarantine_seconds = 90;
+	sup->node.settings.quarantine_seconds = 90;
 	sup->segments.crashes_map = (void *)segment;
 	crashes_open(sup);
 }

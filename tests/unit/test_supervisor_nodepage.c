@@ -12,9 +12,9 @@
 
 #include "test_base.h"
 
-#include "../../src/supervisor/systemd/fdstore.h"
+#include "bulkhead/supervisor/fdstore.h"
 #include "../../src/supervisor/shm/nodepage.h"
-#include "../../src/supervisor/systemd/notify.h"
+#include "bulkhead/supervisor/notify.h"
 
 #define LAYOUT 0x1234567890abcdefull
 

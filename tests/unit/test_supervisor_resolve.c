@@ -1,8 +1,8 @@
 /* config_resolve() under random sequences of commands, edits, reloads and starts, beside a model in
  * which the latest statement wins. BULKHEAD_SEED selects other sequences. */
-#include "../../src/supervisor/config/resolve.h"
-#include "../../src/supervisor/config/resolve_user.h"
-#include "../../src/supervisor/config/users.h"
+#include "../../src/config/resolve.h"
+#include "../../src/config/resolve_user.h"
+#include "../../src/config/users.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,6 +1,6 @@
 /* The users as the supervisor keeps them: changes, and what files say. */
-#include "../../src/supervisor/config/users.h"
-#include "../../src/supervisor/config/users_text.h"
+#include "../../src/config/users.h"
+#include "../../src/config/users_text.h"
 
 #include <string.h>
 

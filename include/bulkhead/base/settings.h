@@ -156,7 +156,7 @@ struct settings {
 	bool is_given[SETTINGS_COUNT];
 	uint8_t sources[SETTINGS_COUNT]; /* all that name the setting; 0: it has its default */
 	uint8_t reading;                 /* the source that is being applied, or 0 */
-	char password_record[96];        /* see supervisor/config/password.c */
+	char password_record[96];        /* see config/password.c */
 	char secret_files[2048]; /* the paths that secrets were read from, one on each line */
 	bool is_from_redis;      /* a redis.conf, or redis-server's options for saving */
 	bool has_user_options;   /* --user or --include has defined a user */

@@ -27,10 +27,12 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/crdt/wire.h"
 #include "bulkhead/ipc/admin.h"
+#include "bulkhead/supervisor/inherit.h"
 
 #include "admin/audit_log.h"
 #include "process/restart.h"
-#include "upgrade/inherit.h"
+
+static struct admin server;
 
 struct datagram {
 	struct list link;
@@ -94,21 +96,21 @@ static void publish_reserved_dbs(const struct supervisor *sup)
 
 		dbs |= client->holds_import_mode ? client->reserved_dbs : 0;
 	}
-	sup->segments.clock_map->import.reserved_dbs = dbs;
+	sup->node.clock_page->import.reserved_dbs = dbs;
 }
 
 /* Only from this client's own callbacks, from make_room(), and at the node's end. */
 static void free_client(struct admin_client *client)
 {
-	struct ev_loop *loop = client->sup->loop;
+	struct ev_loop *loop = client->sup->node.loop;
 
 	ev_io_stop(loop, &client->reader);
 	ev_io_stop(loop, &client->writer);
 	ev_timer_stop(loop, &client->idle);
 	drop_queue(client);
-	if (client->holds_import_mode && --client->sup->segments.clock_map->import.holders == 0)
+	if (client->holds_import_mode && --client->sup->node.clock_page->import.holders == 0)
 		log_info("import mode released: the last importer has disconnected");
-	client->sup->segments.clock_map->import.fillers -= client->holds_import_room;
+	client->sup->node.clock_page->import.fillers -= client->holds_import_room;
 	client->reserved_dbs = 0;
 	if (client->holds_import_mode)
 		publish_reserved_dbs(client->sup);
@@ -127,7 +129,7 @@ static void free_client(struct admin_client *client)
 /* Stops serving; the idle timer's callback frees the client in the next turn of the loop. */
 static void cut_off(struct admin_client *client)
 {
-	struct ev_loop *loop = client->sup->loop;
+	struct ev_loop *loop = client->sup->node.loop;
 
 	client->is_gone = true;
 	ev_io_stop(loop, &client->reader);
@@ -139,9 +141,9 @@ static void cut_off(struct admin_client *client)
 
 static void set_idle_limit(struct admin_client *client)
 {
-	ev_timer_stop(client->sup->loop, &client->idle);
+	ev_timer_stop(client->sup->node.loop, &client->idle);
 	ev_timer_set(&client->idle, ADMIN_IDLE_MS / 1000.0, 0.0);
-	ev_timer_start(client->sup->loop, &client->idle);
+	ev_timer_start(client->sup->node.loop, &client->idle);
 }
 
 static void on_idle(struct ev_loop *loop, ev_timer *w, int events)
@@ -178,7 +180,7 @@ static void flush_client(struct admin_client *client)
 		mem_free(d);
 		client->queued--;
 	}
-	ev_io_stop(client->sup->loop, &client->writer);
+	ev_io_stop(client->sup->node.loop, &client->writer);
 }
 
 static void on_client_writable(struct ev_loop *loop, ev_io *w, int events)
@@ -230,7 +232,7 @@ static void send_datagram(struct admin_client *client, enum admin_answer kind, c
 	memcpy(d->bytes + 1, text, len);
 	list_append(&client->queue, &d->link);
 	client->queued++;
-	ev_io_start(client->sup->loop, &client->writer);
+	ev_io_start(client->sup->node.loop, &client->writer);
 	flush_client(client);
 }
 
@@ -306,7 +308,7 @@ void admin_end(struct admin_client *client, int code)
 
 void admin_hold_import_mode(struct admin_client *client)
 {
-	struct node_import *import = &client->sup->segments.clock_map->import;
+	struct node_import *import = &client->sup->node.clock_page->import;
 
 	if (import->holders >= ADMIN_IMPORTS_MAX) {
 		admin_err(client, "%d imports are already running\n", ADMIN_IMPORTS_MAX);
@@ -322,7 +324,7 @@ void admin_hold_import_mode(struct admin_client *client)
 
 void admin_hold_import_room(struct admin_client *client)
 {
-	struct node_import *import = &client->sup->segments.clock_map->import;
+	struct node_import *import = &client->sup->node.clock_page->import;
 
 	client->holds_import_room = import->fillers < ADMIN_IMPORTS_MAX;
 	import->fillers += client->holds_import_room;
@@ -407,7 +409,7 @@ static void add_client(struct admin *admin, int fd)
 {
 	struct admin_client *client = create_client(admin, fd);
 
-	ev_io_start(admin->sup->loop, &client->reader);
+	ev_io_start(admin->sup->node.loop, &client->reader);
 	set_idle_limit(client);
 }
 
@@ -454,9 +456,14 @@ static void on_connection(struct ev_loop *loop, ev_io *w, int events)
 	add_client(admin, fd);
 }
 
-struct admin_client *admin_find(const struct supervisor *sup, uint64_t id)
+uint64_t admin_id(const struct admin_client *client)
 {
-	list_each (it, &sup->admin->clients) {
+	return client->id;
+}
+
+struct admin_client *admin_find(uint64_t id)
+{
+	list_each (it, &server.clients) {
 		struct admin_client *client = list_container(it, struct admin_client, link);
 
 		if (client->id == id)
@@ -488,9 +495,9 @@ struct admin_client *admin_add_peer(struct supervisor *sup, const struct admin_p
 	return client;
 }
 
-void admin_change_done(struct supervisor *sup, uint64_t client_id, const char *error)
+void admin_change_done(uint64_t client_id, const char *error)
 {
-	struct admin_client *client = admin_find(sup, client_id);
+	struct admin_client *client = admin_find(client_id);
 
 	if (client && error)
 		admin_err(client, "%s\n", error);
@@ -498,10 +505,9 @@ void admin_change_done(struct supervisor *sup, uint64_t client_id, const char *e
 		admin_end(client, error ? 1 : 0);
 }
 
-void admin_reload_done(struct supervisor *sup, uint64_t client_id, const char *error,
-		       const struct buf *warnings)
+void admin_reload_done(uint64_t client_id, const char *error, const struct buf *warnings)
 {
-	struct admin_client *client = admin_find(sup, client_id);
+	struct admin_client *client = admin_find(client_id);
 
 	if (!client)
 		return;
@@ -538,30 +544,32 @@ static void create_socket(const struct supervisor *sup, struct admin *admin)
 	if (admin->fd < 0)
 		fatal(EX_OSERR, "cannot create the control socket: %m");
 	/* The directory's lock is ours, so whatever has this name is left over. */
-	if (unlinkat(sup->dir_fd, ADMIN_SOCKET_NAME, 0) != 0 && errno != ENOENT)
-		fatal(EX_CANTCREAT, "cannot remove the old %s/%s: %m", sup->dir, ADMIN_SOCKET_NAME);
-	if (bind_in_dir(admin->fd, sup->dir_fd) != 0 || listen(admin->fd, ADMIN_CLIENTS_MAX) != 0)
-		fatal(EX_CANTCREAT, "cannot create the control socket %s/%s: %m", sup->dir,
+	if (unlinkat(sup->node.dir_fd, ADMIN_SOCKET_NAME, 0) != 0 && errno != ENOENT)
+		fatal(EX_CANTCREAT, "cannot remove the old %s/%s: %m", sup->node.dir,
+		      ADMIN_SOCKET_NAME);
+	if (bind_in_dir(admin->fd, sup->node.dir_fd) != 0 ||
+	    listen(admin->fd, ADMIN_CLIENTS_MAX) != 0)
+		fatal(EX_CANTCREAT, "cannot create the control socket %s/%s: %m", sup->node.dir,
 		      ADMIN_SOCKET_NAME);
 }
 
 void admin_open(struct supervisor *sup, int inherited_fd, admin_run_fn run)
 {
-	struct admin *admin = mem_calloc(1, sizeof(*admin));
+	struct admin *admin = &server;
 
 	admin->sup = sup;
 	admin->run = run;
 	list_init(&admin->clients);
 	admin->fd = inherited_fd;
 	sup->admin = admin;
-	if (sup->is_dir_read_only)
+	if (sup->node.is_dir_read_only)
 		return;
 	if (admin->fd < 0)
 		create_socket(sup, admin);
 	inherit_note(ADMIN_SOCKET_NAME, admin->fd);
 	ev_io_init(&admin->acceptor, on_connection, admin->fd, EV_READ);
 	admin->acceptor.data = admin;
-	ev_io_start(sup->loop, &admin->acceptor);
+	ev_io_start(sup->node.loop, &admin->acceptor);
 }
 
 void admin_stop_aborted(struct supervisor *sup, const char *why)
@@ -603,10 +611,9 @@ void admin_stopped(struct supervisor *sup, const char *warning)
 		free_client(client);
 	}
 	if (admin->fd >= 0) {
-		ev_io_stop(sup->loop, &admin->acceptor);
-		unlinkat(sup->dir_fd, ADMIN_SOCKET_NAME, 0);
+		ev_io_stop(sup->node.loop, &admin->acceptor);
+		unlinkat(sup->node.dir_fd, ADMIN_SOCKET_NAME, 0);
 		close(admin->fd);
 	}
-	mem_free(admin);
 	sup->admin = NULL;
 }

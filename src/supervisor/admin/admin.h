@@ -4,6 +4,7 @@
 
 #include "bulkhead/base/buf.h"
 #include "bulkhead/base/list.h"
+#include "bulkhead/supervisor/admin.h"
 
 #include "operations/operations.h"
 #include "supervisor.h"
@@ -71,31 +72,11 @@ void admin_stop_aborted(struct supervisor *sup, const char *why);
  * `bulkheadctl stop` prints `warning`, unless that is NULL. */
 void admin_stopped(struct supervisor *sup, const char *warning);
 
-/* Returns the client with this id, or NULL if it is gone. */
-struct admin_client *admin_find(const struct supervisor *sup, uint64_t id);
-
 /* Returns the event for the start of a command by the peer of this socket. */
 struct audit_event admin_audit_event(int fd, uint32_t n, const char *const *words);
 
 /* Records the client's one operation in the audit log: now, and with its result at admin_end(). */
 void admin_audit(struct admin_client *client, uint32_t n, const char *const *words);
-
-/* Answers. Text of any length is split at line ends. After admin_end() a client gets nothing
- * more. */
-void admin_out(struct admin_client *client, const char *fmt, ...)
-	__attribute__((format(printf, 2, 3)));
-void admin_err(struct admin_client *client, const char *fmt, ...)
-	__attribute__((format(printf, 2, 3)));
-void admin_text(struct admin_client *client, const struct buf *text);
-void admin_end(struct admin_client *client, int code);
-
-/* The reload that this client asked for is decided; `error` NULL: done. An id of 0 or of a
- * client that is gone is ignored. */
-void admin_reload_done(struct supervisor *sup, uint64_t client, const char *error,
-		       const struct buf *warnings);
-
-/* The same for another change of the settings. */
-void admin_change_done(struct supervisor *sup, uint64_t client, const char *error);
 
 /* Returns a client whose answers go to that member, or NULL if there are too many. */
 struct admin_client *admin_add_peer(struct supervisor *sup, const struct admin_peer *peer);

@@ -14,16 +14,14 @@
 #include "bulkhead/base/num.h"
 #include "bulkhead/ipc/admin.h"
 #include "bulkhead/ipc/staged_restore.h"
+#include "bulkhead/supervisor/notify.h"
 
 #include "admin/admin.h"
 #include "admin/audit_log.h"
-#include "admin/status.h"
-#include "cluster/member_requests.h"
-#include "config/settings_sync.h"
-#include "gossip/cluster_command.h"
-#include "gossip/cluster_status.h"
+#include "admin/member_requests.h"
+#include "cluster/cluster_command.h"
+#include "cluster_status.h"
 #include "health/health.h"
-#include "jobs/snapshots.h"
 #include "metrics/exposition.h"
 #include "metrics/hotkeys.h"
 #include "process/crashes.h"
@@ -32,7 +30,9 @@
 #include "process/shutdown.h"
 #include "reshard/reshard.h"
 #include "search/search.h"
-#include "systemd/notify.h"
+#include "settings_sync.h"
+#include "snapshots.h"
+#include "status.h"
 #include "upgrade/upgrade.h"
 
 enum { WORDS_MAX = 8 };
@@ -123,7 +123,7 @@ static void run_hotkeys(struct admin_client *client, const struct words *args)
 /* Ends the command with an error on a standalone node. */
 static bool require_gossip(struct admin_client *client)
 {
-	if (client->sup->has_gossip)
+	if (client->sup->node.has_gossip)
 		return true;
 	admin_err(client, "this node is standalone: node-id is not set\n");
 	admin_end(client, 1);
@@ -207,7 +207,7 @@ static void run_restart(struct admin_client *client, const struct words *args)
 			       "restart --rolling");
 		return;
 	}
-	if (index >= (is_worker ? sup->shards : sup->proxies)) {
+	if (index >= (is_worker ? sup->node.shards : sup->node.proxies)) {
 		admin_err(client, "there is no %s %" PRIu64 "\n", args->word[1], index);
 		admin_end(client, EX_USAGE);
 		return;
@@ -238,9 +238,9 @@ static void run_stop(struct admin_client *client, const struct words *args)
 	const char *rival = operations_judge(client->sup, OPERATION_STOP).why;
 
 	(void)args;
-	if (rival && client->sup->settings.appendonly)
+	if (rival && client->sup->node.settings.appendonly)
 		admin_out(client, "waiting: %s\n", rival);
-	if (!client->sup->settings.appendonly && !snapshots_save_at_stop(client->sup))
+	if (!client->sup->node.settings.appendonly && !snapshots_save_at_stop(client->sup))
 		admin_err(client,
 			  "warning: without persistence stopping the node discards its data; to "
 			  "keep it across an upgrade, use: bulkheadctl upgrade%s\n",
@@ -313,7 +313,7 @@ static bool parse_fingerprint(const char *text, uint64_t *out)
 static void add_to_quarantine(struct admin_client *client, const struct words *args,
 			      uint64_t fingerprint)
 {
-	uint64_t seconds = (uint64_t)client->sup->settings.quarantine_seconds;
+	uint64_t seconds = (uint64_t)client->sup->node.settings.quarantine_seconds;
 
 	if (args->n == 4 && (!num_parse_u64(args->word[3], strlen(args->word[3]), &seconds) ||
 			     seconds > UINT32_MAX)) {

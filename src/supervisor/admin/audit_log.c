@@ -23,11 +23,11 @@
 #include "bulkhead/base/json.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/supervisor/disk.h"
+#include "bulkhead/supervisor/fdstore.h"
+#include "bulkhead/supervisor/inherit.h"
 
-#include "disk/disk.h"
 #include "process/child.h"
-#include "systemd/fdstore.h"
-#include "upgrade/inherit.h"
 
 #define UNWRITTEN_NAME "audit-lines"
 
@@ -328,7 +328,7 @@ void audit_log_take(struct slot *sender, const struct control_message *msg)
 
 void audit_log_open(const struct supervisor *sup)
 {
-	snprintf(audit.path, sizeof(audit.path), "%s", sup->settings.audit_log);
+	snprintf(audit.path, sizeof(audit.path), "%s", sup->node.settings.audit_log);
 	if (!audit.path[0])
 		return;
 	audit.sup = sup;

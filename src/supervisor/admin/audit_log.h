@@ -3,15 +3,12 @@
 #ifndef BULKHEAD_SUPERVISOR_ADMIN_AUDIT_LOG_H
 #define BULKHEAD_SUPERVISOR_ADMIN_AUDIT_LOG_H
 
-#include "bulkhead/ipc/audit.h"
+#include "bulkhead/supervisor/admin.h"
 
 #include "supervisor.h"
 
 /* At start, in the data directory. A file that cannot be opened is reported by health. */
 void audit_log_open(const struct supervisor *sup);
-
-/* Records an event of this process, with the present time. */
-void audit_log_add(struct audit_event *event);
 
 /* Takes CONTROL_AUDIT. */
 void audit_log_take(struct slot *sender, const struct control_message *msg);

@@ -1,4 +1,5 @@
-#include "control/channel.h"
+
+#include "bulkhead/supervisor/channel.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -19,19 +19,19 @@
 #include "bulkhead/command/numbers.h"
 
 #include "balance/balancer.h"
+#include "cluster/former_names.h"
+#include "cluster/member_file.h"
 #include "cluster/registers.h"
-#include "config/settings_sync.h"
+#include "cluster/rollback_file.h"
 #include "crossshard/proxydeath.h"
 #include "gossip/gossip.h"
-#include "gossip/former_names.h"
-#include "gossip/member_file.h"
-#include "gossip/rollback_file.h"
 #include "process/crashes.h"
 #include "process/handover.h"
 #include "process/restart.h"
 #include "process/roles.h"
 #include "process/shard_loss.h"
 #include "search/search.h"
+#include "settings_sync.h"
 #include "shm/memory.h"
 #include "shm/segments.h"
 #include "wal/logswitch.h"
@@ -147,7 +147,7 @@ static void grant_search(struct slot *slot)
 
 void handshake_send_shard_states(struct slot *proxy)
 {
-	for (uint32_t i = 0; i < proxy->sup->shards; i++) {
+	for (uint32_t i = 0; i < proxy->sup->node.shards; i++) {
 		struct control_shard_state state = roles_shard_state(&proxy->sup->worker[i]);
 
 		channel_send(&proxy->channel, CONTROL_SHARD_STATE, &state, sizeof(state), -1);
@@ -193,7 +193,7 @@ static void grant_proxy(struct slot *slot)
 
 static void try_grant_proxy(struct slot *slot)
 {
-	if (is_switching_shards(slot->sup))
+	if (is_switching_shards(&slot->sup->node))
 		return;
 	if (proxydeath_is_awaited(slot))
 		return; /* the usual case after a death; it takes microseconds */
@@ -220,7 +220,7 @@ void handshake_greet(struct slot *slot)
 
 void handshake_retry(struct supervisor *sup)
 {
-	for (uint32_t i = 0; i < sup->proxies; i++) {
+	for (uint32_t i = 0; i < sup->node.proxies; i++) {
 		struct slot *slot = &sup->proxy[i];
 
 		if (slot->policy.state == SLOT_LOADING && !slot->is_granted)

@@ -15,21 +15,19 @@
 #include "bulkhead/ipc/reshard.h"
 
 #include "admin/audit_log.h"
+#include "admin/member_requests.h"
 #include "balance/balancer.h"
+#include "cluster/cluster_command.h"
 #include "cluster/import_lease.h"
-#include "cluster/member_requests.h"
+#include "cluster/member_file.h"
 #include "cluster/registers.h"
+#include "cluster/unsent_files.h"
 #include "colocation.h"
-#include "config/settings_sync.h"
 #include "control/handshake.h"
 #include "crossshard/proxydeath.h"
-#include "gossip/cluster_command.h"
-#include "gossip/member_file.h"
-#include "gossip/unsent_files.h"
-#include "jobs/exports.h"
-#include "jobs/migrators.h"
-#include "jobs/snapshots.h"
+#include "exports.h"
 #include "metrics/hotkeys.h"
+#include "migrators.h"
 #include "process/crashes.h"
 #include "process/handover.h"
 #include "process/roles.h"
@@ -37,7 +35,9 @@
 #include "reshard/reshard.h"
 #include "search/saved.h"
 #include "search/search.h"
+#include "settings_sync.h"
 #include "shm/segments.h"
+#include "snapshots.h"
 #include "upgrade/upgrade.h"
 #include "wal/logfiles.h"
 
@@ -48,7 +48,7 @@ static void on_colocate(struct slot *gossip, const struct control_message *msg)
 {
 	if (msg->head.len > 0)
 		upgrade_adopt_rule(gossip, msg);
-	else if (cluster_mode(&gossip->sup->settings).has_all_keys)
+	else if (cluster_mode(&gossip->sup->node.settings).has_all_keys)
 		colocation_note_complete();
 }
 
@@ -58,7 +58,7 @@ static void on_definitions(struct slot *gossip, const struct control_message *ms
 	const unsigned kind = wire_u8(&in);
 	struct definition_notice n;
 
-	if (kind == DEFINITION_USER && gossip->sup->settings.replicate_users) {
+	if (kind == DEFINITION_USER && gossip->sup->node.settings.replicate_users) {
 		settings_sync_peer_users(gossip->sup, in.at, in.left);
 	} else if (kind == DEFINITION_PROFILE || kind == DEFINITION_IMPORT) {
 		while (definition_batch_next(&in, &n)) {
@@ -152,7 +152,7 @@ static void on_relay(struct slot *slot, const struct control_message *msg)
 	struct supervisor *sup = slot->sup;
 
 	relay.from_slot = slot->index;
-	for (uint32_t i = 0; i < sup->proxies; i++) {
+	for (uint32_t i = 0; i < sup->node.proxies; i++) {
 		struct slot *to = &sup->proxy[i];
 		bool is_addressed =
 			relay.to_slot == i || (relay.to_slot == UINT32_MAX && i != slot->index);
@@ -172,7 +172,7 @@ static void on_link_violation(struct slot *slot, const struct control_message *m
 {
 	const struct control_proxy_dead *about = (const void *)msg->payload;
 	struct supervisor *sup = slot->sup;
-	uint32_t peers = slot->role == ROLE_WORKER ? sup->proxies : sup->shards;
+	uint32_t peers = slot->role == ROLE_WORKER ? sup->node.proxies : sup->node.shards;
 	struct slot *peer;
 
 	if (about->slot >= peers) {

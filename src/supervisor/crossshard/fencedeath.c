@@ -30,7 +30,7 @@ void fencedeath_settle(struct slot *worker)
 		return;
 	log_info("%s: the cross-shard transaction it coordinated was rolled back",
 		 slot_label(worker));
-	for (uint32_t i = 0; i < sup->shards; i++) {
+	for (uint32_t i = 0; i < sup->node.shards; i++) {
 		if (i != worker->index)
 			doorbell_kick(sup->segments.shard[i].bell);
 	}

@@ -26,7 +26,7 @@
 
 static uint64_t all_shards(const struct supervisor *sup)
 {
-	return sup->shards == 64 ? UINT64_MAX : ((uint64_t)1 << sup->shards) - 1;
+	return sup->node.shards == 64 ? UINT64_MAX : ((uint64_t)1 << sup->node.shards) - 1;
 }
 
 static void note_drained(struct slot *worker, uint32_t proxy, struct request_generation *req)
@@ -55,7 +55,7 @@ void proxydeath_discard_unattached(struct slot *worker)
 	struct supervisor *sup = worker->sup;
 
 	BH_ASSERT(!worker->is_granted);
-	for (uint32_t i = 0; i < sup->proxies; i++) {
+	for (uint32_t i = 0; i < sup->node.proxies; i++) {
 		for (uint32_t g = 0; g < BH_RING_GENERATIONS; g++) {
 			struct request_generation *req = &sup->segments.proxy[i].requests[g];
 
@@ -67,7 +67,7 @@ void proxydeath_discard_unattached(struct slot *worker)
 
 static bool will_be_drained(const struct supervisor *sup, const struct request_generation *req)
 {
-	for (uint32_t i = 0; i < sup->shards; i++) {
+	for (uint32_t i = 0; i < sup->node.shards; i++) {
 		if (!(req->drained >> i & 1) && sup->worker[i].policy.state != SLOT_UP)
 			return false;
 	}
@@ -100,7 +100,8 @@ void proxydeath_begin(struct slot *proxy)
 
 	BH_ASSERT(req && !req->is_dead && proxy->pid == 0);
 	req->is_dead = true;
-	req->void_from = atomic_load_explicit(&p->page_map->intent, memory_order_acquire);
+	req->void_from = atomic_load_explicit(&sup->node.proxy_page[proxy->index]->intent,
+					      memory_order_acquire);
 	msg = (struct control_proxy_dead){ .slot = proxy->index,
 					   .generation = req->generation,
 					   .void_from = req->void_from };
@@ -109,7 +110,7 @@ void proxydeath_begin(struct slot *proxy)
 	/* Only live workers count; whoever owed an answer to an earlier death owes one to this. */
 	p->awaited = 0;
 	p->dead_generation = req->generation;
-	for (uint32_t i = 0; i < sup->shards; i++) {
+	for (uint32_t i = 0; i < sup->node.shards; i++) {
 		struct slot *worker = &sup->worker[i];
 
 		if (!worker->is_granted)
@@ -121,7 +122,7 @@ void proxydeath_begin(struct slot *proxy)
 		log_warn("proxy %u died while publishing ticket %llu: that cross-shard "
 			 "transaction is aborted",
 			 proxy->index, (unsigned long long)req->void_from);
-	for (uint32_t i = 0; i < sup->shards; i++) {
+	for (uint32_t i = 0; i < sup->node.shards; i++) {
 		if (!sup->worker[i].is_granted)
 			proxydeath_discard_unattached(&sup->worker[i]);
 	}
@@ -133,7 +134,7 @@ static struct request_generation *named_by(struct slot *worker,
 {
 	struct request_generation *req;
 
-	if (msg->slot >= worker->sup->proxies) {
+	if (msg->slot >= worker->sup->node.proxies) {
 		slot_violation(worker, "it referred to a nonexistent proxy");
 		return NULL;
 	}
@@ -161,7 +162,7 @@ void proxydeath_acknowledged(struct slot *worker, const struct control_proxy_dea
 	if (!named_by(worker, msg))
 		return;
 	note_answer(worker, msg);
-	worker->sup->node_hooks->retry_handshakes(worker->sup);
+	worker->sup->node.hooks->retry_handshakes(&worker->sup->node);
 }
 
 void proxydeath_drained(struct slot *worker, const struct control_proxy_dead *msg)
@@ -173,15 +174,15 @@ void proxydeath_drained(struct slot *worker, const struct control_proxy_dead *ms
 	/* Who has drained the ring has read PROXY_DEAD, in whatever order it says so. */
 	note_answer(worker, msg);
 	note_drained(worker, msg->slot, req);
-	worker->sup->node_hooks->retry_handshakes(worker->sup);
+	worker->sup->node.hooks->retry_handshakes(&worker->sup->node);
 }
 
 void proxydeath_worker_gone(struct slot *worker)
 {
-	for (uint32_t i = 0; i < worker->sup->proxies; i++)
+	for (uint32_t i = 0; i < worker->sup->node.proxies; i++)
 		worker->sup->segments.proxy[i].awaited &= ~((uint64_t)1 << worker->index);
 	proxydeath_discard_unattached(worker);
-	worker->sup->node_hooks->retry_handshakes(worker->sup);
+	worker->sup->node.hooks->retry_handshakes(&worker->sup->node);
 }
 
 bool proxydeath_is_awaited(const struct slot *proxy)

@@ -19,8 +19,8 @@
 #include <stdio.h>
 
 #include "bulkhead/base/log.h"
+#include "bulkhead/supervisor/proc.h"
 
-#include "process/proc.h"
 #include "process/roles.h"
 #include "supervisor.h"
 
@@ -60,7 +60,7 @@ static void say(struct slot *proxy, const char *how, char state, uint32_t ms)
 
 static void check(struct slot *proxy, uint32_t elapsed_ms)
 {
-	const struct proxypage *page = proxy->sup->segments.proxy[proxy->index].page_map;
+	const struct proxypage *page = proxy->sup->node.proxy_page[proxy->index];
 	struct publication_look look = {
 		.intent = atomic_load_explicit(&page->intent, memory_order_relaxed),
 		.ticket = atomic_load_explicit(&page->ticket, memory_order_relaxed),
@@ -72,7 +72,7 @@ static void check(struct slot *proxy, uint32_t elapsed_ms)
 		state = proc_state(proxy->pid);
 	look.is_halted = publication_is_halted(state);
 	switch (publication_next(&proxy->publication, &look,
-				 (uint32_t)proxy->sup->settings.publish_stall_ms)) {
+				 (uint32_t)proxy->sup->node.settings.publish_stall_ms)) {
 	case PUBLICATION_GOES_ON:
 		return;
 	case PUBLICATION_HALTED:
@@ -93,7 +93,7 @@ void publication_tick(struct supervisor *sup, uint32_t elapsed_ms)
 {
 	if (elapsed_ms > 2 * TICK_MS)
 		elapsed_ms = 0;
-	for (uint32_t i = 0; i < sup->proxies; i++) {
+	for (uint32_t i = 0; i < sup->node.proxies; i++) {
 		if (sup->proxy[i].ready_ns != 0)
 			check(&sup->proxy[i], elapsed_ms);
 	}

@@ -21,7 +21,7 @@
 
 static uint64_t limit_of(const struct supervisor *sup)
 {
-	return atomic_load_explicit(&sup->segments.clock_map->ticket_limit, memory_order_relaxed);
+	return atomic_load_explicit(&sup->node.clock_page->ticket_limit, memory_order_relaxed);
 }
 
 /* As far above `ticket` as it may be; never back. */
@@ -32,13 +32,13 @@ static void raise_limit(struct supervisor *sup, uint64_t ticket)
 	if (ticket < BAKERY_TICKET_MAX - BAKERY_STRIDE)
 		limit = ticket + BAKERY_STRIDE;
 	if (limit > limit_of(sup))
-		atomic_store_explicit(&sup->segments.clock_map->ticket_limit, limit,
+		atomic_store_explicit(&sup->node.clock_page->ticket_limit, limit,
 				      memory_order_release);
 }
 
 static uint64_t ticket_of(const struct supervisor *sup, uint32_t slot)
 {
-	const struct proxypage *page = sup->segments.proxy[slot].page_map;
+	const struct proxypage *page = sup->node.proxy_page[slot];
 
 	return atomic_load_explicit(&page->ticket, memory_order_acquire);
 }
@@ -47,7 +47,7 @@ static uint64_t largest(const struct supervisor *sup)
 {
 	uint64_t max = 0, limit = limit_of(sup);
 
-	for (uint32_t i = 0; i < sup->proxies; i++) {
+	for (uint32_t i = 0; i < sup->node.proxies; i++) {
 		uint64_t ticket = ticket_of(sup, i);
 
 		if (ticket <= limit && ticket > max)
@@ -59,14 +59,14 @@ static uint64_t largest(const struct supervisor *sup)
 void tickets_open(struct supervisor *sup)
 {
 	raise_limit(sup, largest(sup));
-	for (uint32_t i = 0; i < sup->proxies; i++)
+	for (uint32_t i = 0; i < sup->node.proxies; i++)
 		tickets_repair(sup, i);
 }
 
 void tickets_tick(struct supervisor *sup)
 {
 	raise_limit(sup, largest(sup));
-	for (uint32_t i = 0; i < sup->proxies; i++) {
+	for (uint32_t i = 0; i < sup->node.proxies; i++) {
 		if (sup->proxy[i].ready_ns != 0 && ticket_of(sup, i) > limit_of(sup))
 			slot_violation(&sup->proxy[i], "it took an invalid ticket");
 	}

@@ -8,7 +8,8 @@
  * A system call cannot be taken back, so a timeout only tells the submitter; the job still ends
  * with done(). Time is counted in ticks, so that a frozen process does not blame the disk.
  */
-#include "disk/disk.h"
+
+#include "bulkhead/supervisor/disk.h"
 
 #include <errno.h>
 #include <inttypes.h>

@@ -1,6 +1,7 @@
 /* A new content cancels the write that is still waiting, so a file never has more than one waiting
  * and one running job, however long the disk stalls. */
-#include "disk/state_file.h"
+
+#include "bulkhead/supervisor/state_file.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -15,8 +16,7 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/newfile.h"
 #include "bulkhead/base/panic.h"
-
-#include "disk/disk.h"
+#include "bulkhead/supervisor/disk.h"
 
 #define ORIGIN_WORD "origin "
 enum { ORIGIN_SIZE = 32 };
@@ -28,6 +28,8 @@ struct save {
 	size_t offset, len; /* of `text` in the file */
 	char text[];
 };
+
+static struct state_file *files;
 
 static int remove_file(const char *name)
 {
@@ -120,7 +122,7 @@ static void on_done(struct disk_job *job, int err)
 	struct save *s = (struct save *)job;
 
 	if (s->version == s->file->version) {
-		s->file->must_retry = err != 0;
+		s->file->must_retry = err != 0 && !s->file->is_tried_once;
 		s->file->is_saved = err == 0;
 		s->file->on_saved(s->file->arg, err);
 	}
@@ -139,6 +141,10 @@ static void submit(struct state_file *file, size_t offset)
 				    .timed_out = on_timeout,
 				    .timeout_ms = DISK_STALL_MS,
 				    .owner = file };
+	if (file->version == 0) {
+		file->next = files;
+		files = file;
+	}
 	s->file = file;
 	s->version = ++file->version;
 	s->offset = offset;
@@ -182,10 +188,13 @@ void state_file_append(struct state_file *file, const void *text, size_t len)
 	submit(file, offset);
 }
 
-void state_file_retry(struct state_file *file)
+void state_files_retry(const struct node *node)
 {
-	if (file->must_retry)
-		submit(file, 0);
+	(void)node;
+	for (struct state_file *file = files; file != NULL; file = file->next) {
+		if (file->must_retry)
+			submit(file, 0);
+	}
 }
 
 void state_file_log(void *file, int err)

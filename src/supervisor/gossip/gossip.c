@@ -88,11 +88,11 @@ static void reconcile_dialer(struct supervisor *sup)
 void gossip_reconcile(struct supervisor *sup)
 {
 	/* Peers must not get half of a former master's data before an operator accepts it. */
-	const bool is_whole = !sup->segments.clock_map->follower.is_partial;
+	const bool is_whole = !sup->node.clock_page->follower.is_partial;
 
 	if (sup->gossip.policy.state != SLOT_UP)
 		return;
-	for (uint32_t i = 0; i < sup->shards && is_whole; i++) {
+	for (uint32_t i = 0; i < sup->node.shards && is_whole; i++) {
 		struct slot *worker = &sup->worker[i];
 
 		if (worker->policy.state == SLOT_UP &&
@@ -100,15 +100,14 @@ void gossip_reconcile(struct supervisor *sup)
 			connect_worker(&sup->gossip, worker);
 	}
 	reconcile_dialer(sup);
-	colocation_retry();
 }
 
 enum mesh_catch_up gossip_catch_up(const struct supervisor *sup)
 {
-	if (!sup->has_gossip)
+	if (!sup->node.has_gossip)
 		return MESH_CAUGHT_UP;
-	return gossippage_catch_up(sup->segments.gossip_map, sup->segments.clock_map,
-				   &sup->settings, clock_mono_ms());
+	return gossippage_catch_up(sup->node.gossip_page, sup->node.clock_page, &sup->node.settings,
+				   clock_mono_ms());
 }
 
 void gossip_stop_dialer(struct supervisor *sup)

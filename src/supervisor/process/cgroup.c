@@ -3,7 +3,8 @@
  * The kernel counts an OOM kill before it sends the signal, but does not tell the victim's parent.
  * So each death by SIGKILL takes one count that no other death has taken. A count that nobody takes
  * for a while was for another process of the cgroup. Only reports depend on that guess. */
-#include "process/cgroup.h"
+
+#include "bulkhead/supervisor/cgroup.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -9,8 +9,8 @@
 
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/supervisor/cgroup.h"
 
-#include "process/cgroup.h"
 #include "process/policy.h"
 #include "process/spawn.h"
 
@@ -72,7 +72,7 @@ static void watch(const struct supervisor *sup, struct child *child, pid_t pid, 
 	child->death.data = child;
 	if (!child->on_death)
 		return;
-	child->loop = sup->loop;
+	child->loop = sup->node.loop;
 	ev_io_start(child->loop, &child->death);
 	if (child->timeout_ms != 0)
 		start_timer(child, child->timeout_ms);
@@ -103,7 +103,7 @@ void child_retry_later(struct supervisor *sup, struct child *child)
 {
 	BH_ASSERT(child->pid == 0 && child->on_retry);
 	stop_timer(child);
-	child->loop = sup->loop;
+	child->loop = sup->node.loop;
 	start_timer(child, policy_backoff_ms(++child->failures, (uint32_t)rng_u64(&sup->rng)));
 }
 

@@ -216,7 +216,7 @@ static void send_to_all(struct supervisor *sup)
 	struct control_quarantine list[QUARANTINE_MAX];
 	uint32_t n = active_list(sup->crashes, list);
 
-	roles_broadcast(sup, ROLE_PROXY, CONTROL_QUARANTINE, list, n * sizeof(list[0]), -1);
+	roles_broadcast(&sup->node, ROLE_PROXY, CONTROL_QUARANTINE, list, n * sizeof(list[0]), -1);
 }
 
 /* The entry of a fingerprint, or the one to use for it: free, else the one that ended first.
@@ -254,7 +254,7 @@ static uint32_t crashes_of(const struct crash_log *log, uint64_t fingerprint, ui
 /* Starts the fingerprint's next penalty. Returns its entry, or NULL if the table is full. */
 static struct quarantined *penalize(struct supervisor *sup, uint64_t fingerprint)
 {
-	uint32_t base_s = (uint32_t)sup->settings.quarantine_seconds;
+	uint32_t base_s = (uint32_t)sup->node.settings.quarantine_seconds;
 	struct quarantined *q = entry_for(sup->crashes, fingerprint);
 
 	if (!q) {
@@ -280,7 +280,7 @@ static void judge(struct supervisor *sup, const struct crash *crash)
 	uint64_t fingerprint = crash->request.fingerprint;
 	uint32_t crashes = crashes_of(sup->crashes, fingerprint, crash->mono_ms);
 
-	if (sup->settings.quarantine_seconds == 0 || crashes < 2)
+	if (sup->node.settings.quarantine_seconds == 0 || crashes < 2)
 		return;
 	struct quarantined *q = penalize(sup, fingerprint);
 
@@ -300,7 +300,7 @@ static void judge(struct supervisor *sup, const struct crash *crash)
  * operator's `quarantine clear`. */
 static void judge_culprit(struct supervisor *sup, const struct culprit *c)
 {
-	const uint64_t base_ms = (uint64_t)sup->settings.quarantine_seconds * 1000;
+	const uint64_t base_ms = (uint64_t)sup->node.settings.quarantine_seconds * 1000;
 	struct quarantined *q = entry_for(sup->crashes, c->fingerprint);
 	const bool has_entry = q && q->fingerprint == c->fingerprint;
 	char command[4 * sizeof(c->command) + 1];
@@ -433,8 +433,9 @@ void crashes_tell_peers(struct supervisor *sup)
 					    .time_ms = c->time_ms };
 		memcpy(list[n++].command, c->request.command, sizeof(list->command));
 	}
-	if (sup->has_gossip)
-		roles_broadcast(sup, ROLE_GOSSIP, CONTROL_CULPRITS, list, n * sizeof(*list), -1);
+	if (sup->node.has_gossip)
+		roles_broadcast(&sup->node, ROLE_GOSSIP, CONTROL_CULPRITS, list, n * sizeof(*list),
+				-1);
 }
 
 void crashes_add(struct supervisor *sup, const struct crash *crash)

@@ -23,18 +23,18 @@
 #include "bulkhead/ipc/doorbell.h"
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/ipc/shardpage.h"
+#include "bulkhead/supervisor/cgroup.h"
 
-#include "admin/shard_figures.h"
-#include "config/settings_sync.h"
 #include "crossshard/fencedeath.h"
 #include "crossshard/proxydeath.h"
-#include "process/cgroup.h"
 #include "process/crashes.h"
 #include "process/handover.h"
 #include "process/restart.h"
 #include "process/roles.h"
 #include "process/spawn.h"
 #include "search/search.h"
+#include "settings_sync.h"
+#include "shard_figures.h"
 #include "wal/logfiles.h"
 #include "wal/logswitch.h"
 
@@ -130,7 +130,7 @@ static bool was_verified_lately(const struct slot *slot)
 
 	if (slot->role != ROLE_WORKER)
 		return false;
-	const uint64_t verified_ms = shard_figures_page(slot->sup, slot->index)->verified_ms;
+	const uint64_t verified_ms = node_shard_page(&slot->sup->node, slot->index)->verified_ms;
 
 	return verified_ms != 0 && clock_mono_ms() - verified_ms < LATELY_MS;
 }
@@ -139,8 +139,9 @@ static bool was_verified_lately(const struct slot *slot)
  * check of its arena would show that. */
 static bool may_verify(const struct slot *slot, const struct death *d)
 {
-	return slot->sup->settings.worker_crash == WORKER_CRASH_VERIFY && !slot->policy.is_blamed &&
-	       !(is_signalled(d) && d->info.si_status == SIGSYS) && !was_verified_lately(slot);
+	return slot->sup->node.settings.worker_crash == WORKER_CRASH_VERIFY &&
+	       !slot->policy.is_blamed && !(is_signalled(d) && d->info.si_status == SIGSYS) &&
+	       !was_verified_lately(slot);
 }
 
 static enum slot_event classify(const struct death *d)
@@ -224,7 +225,7 @@ static void log_death(const struct slot *slot, const struct crash *c)
 				    : "";
 
 	crash_request_text(&c->request, request, sizeof(request));
-	if (slot->role == ROLE_WORKER && !slot->sup->is_stopping && !slot->has_lost_memory)
+	if (slot->role == ROLE_WORKER && !slot->sup->node.is_stopping && !slot->has_lost_memory)
 		next = slot->start.mode == START_VERIFY
 			       ? "; its data in shared memory will be verified"
 		       : slot->start.mode != START_COLD
@@ -275,7 +276,7 @@ static void record(struct slot *slot, const struct death *d)
 
 static void forget_process(struct slot *slot)
 {
-	ev_io_stop(slot->sup->loop, &slot->death);
+	ev_io_stop(slot->sup->node.loop, &slot->death);
 	early_exit_forget(slot);
 	logfiles_unlock(slot);
 	close(slot->pidfd);
@@ -297,7 +298,7 @@ static void mark_recovering(const struct slot *worker)
 {
 	const struct segments *seg = &worker->sup->segments;
 
-	if (!worker->sup->has_gossip || !policy_is_recovery(worker->start))
+	if (!worker->sup->node.has_gossip || !policy_is_recovery(worker->start))
 		return;
 	struct shardpage *page =
 		region_map(seg->shard[worker->index].page, 0, SHARDPAGE_UNDO_OFFSET, true);
@@ -466,5 +467,5 @@ void deaths_watch(struct slot *slot, int pidfd)
 	ev_io_set(&slot->death, pidfd, EV_READ);
 	/* Before control messages of the same turn: a dead process must not be served. */
 	ev_set_priority(&slot->death, 1);
-	ev_io_start(slot->sup->loop, &slot->death);
+	ev_io_start(slot->sup->node.loop, &slot->death);
 }

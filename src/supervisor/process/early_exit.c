@@ -15,8 +15,8 @@
 #include <unistd.h>
 
 #include "bulkhead/base/log.h"
+#include "bulkhead/supervisor/proc.h"
 
-#include "process/proc.h"
 #include "supervisor.h"
 #include "upgrade/state.h"
 
@@ -106,7 +106,8 @@ static bool read_dump(const struct slot *slot, siginfo_t *ret)
 {
 	const uint32_t mark = slot->crashpage->panicked;
 
-	*ret = (siginfo_t){ .si_code = slot->sup->settings.core_dump ? CLD_DUMPED : CLD_KILLED };
+	*ret = (siginfo_t){ .si_code =
+				    slot->sup->node.settings.core_dump ? CLD_DUMPED : CLD_KILLED };
 	ret->si_status = mark < NSIG ? (int)mark : SIGABRT;
 	return slot->role == ROLE_WORKER && mark != 0 && proc_is_dumping_core(slot->pid);
 }
@@ -115,11 +116,12 @@ void early_exit_check_stuck(struct slot *slot)
 {
 	siginfo_t info;
 
-	if (!slot->sup->is_stopping && read_dump(slot, &info) && reap_later(slot->sup, slot->pid)) {
+	if (!slot->sup->node.is_stopping && read_dump(slot, &info) &&
+	    reap_later(slot->sup, slot->pid)) {
 		slot->early_exit.on_ended(slot, &info);
 		return;
 	}
-	if (slot->sup->is_stopping || !read_end(slot, proc_is_stuck_exiting, &info) ||
+	if (slot->sup->node.is_stopping || !read_end(slot, proc_is_stuck_exiting, &info) ||
 	    !reap_later(slot->sup, slot->pid))
 		return;
 	log_warn("%s %u (pid %d) has ended, but one of its threads is still waiting for a disk",
@@ -161,11 +163,11 @@ static void start_polling(void *arg)
 	ev_timer *timer = &slot->early_exit.poll;
 
 	if (slot->is_reaped ||
-	    (slot->sup->is_stopping && !upgrade_keeps_memory(&slot->sup->upgrade)))
+	    (slot->sup->node.is_stopping && !upgrade_keeps_memory(&slot->sup->upgrade)))
 		return;
-	ev_timer_stop(slot->sup->loop, timer);
+	ev_timer_stop(slot->sup->node.loop, timer);
 	ev_timer_set(timer, 0, POLL_FIRST_S);
-	ev_timer_start(slot->sup->loop, timer);
+	ev_timer_start(slot->sup->node.loop, timer);
 }
 
 static void on_pipe(struct ev_loop *loop, ev_io *w, int events)
@@ -195,7 +197,7 @@ void early_exit_watch(struct slot *worker)
 	channel_send(&worker->channel, CONTROL_BELL, &bell, sizeof(bell), ends[1]);
 	close(ends[1]);
 	ev_io_set(&worker->early_exit.pipe, ends[0], EV_READ);
-	ev_io_start(worker->sup->loop, &worker->early_exit.pipe);
+	ev_io_start(worker->sup->node.loop, &worker->early_exit.pipe);
 	early_exit_watch_channel(worker);
 }
 
@@ -209,10 +211,10 @@ void early_exit_forget(struct slot *slot)
 	struct early_exit *e = &slot->early_exit;
 
 	slot->channel.on_eof = NULL;
-	ev_timer_stop(slot->sup->loop, &e->poll);
+	ev_timer_stop(slot->sup->node.loop, &e->poll);
 	if (e->pipe.fd < 0)
 		return;
-	ev_io_stop(slot->sup->loop, &e->pipe);
+	ev_io_stop(slot->sup->node.loop, &e->pipe);
 	close(e->pipe.fd);
 	ev_io_set(&e->pipe, -1, EV_READ);
 }

@@ -26,13 +26,13 @@
 #include "bulkhead/ipc/handover.h"
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/ipc/region.h"
+#include "bulkhead/supervisor/fdstore.h"
+#include "bulkhead/supervisor/inherit.h"
 
 #include "admin/admin.h"
 #include "crossshard/proxydeath.h"
 #include "crossshard/tickets.h"
 #include "process/roles.h"
-#include "systemd/fdstore.h"
-#include "upgrade/inherit.h"
 #include "upgrade/state.h"
 
 /* Descriptors that the supervisor needs for itself. */
@@ -54,7 +54,7 @@ static struct losses {
 
 static const struct proxypage *page_of(const struct slot *proxy)
 {
-	return proxy->sup->segments.proxy[proxy->index].page_map;
+	return proxy->sup->node.proxy_page[proxy->index];
 }
 
 static uint32_t count(const struct handover *h)
@@ -114,7 +114,7 @@ void handover_open(struct supervisor *sup)
 {
 	char name[NAME_BYTES];
 
-	for (uint32_t i = 0; sup->is_adopted && i < sup->proxies; i++) {
+	for (uint32_t i = 0; sup->node.is_adopted && i < sup->node.proxies; i++) {
 		struct handover *h = &handovers[i];
 
 		h->keeps_link = fdstore_has(file_name(name, i, true));
@@ -131,7 +131,7 @@ void handover_open(struct supervisor *sup)
 /* Returns its clients, with a margin for those that are arriving or lingering. */
 static uint64_t weight_of(const struct supervisor *sup, uint32_t slot)
 {
-	const uint64_t clients = sup->segments.proxy[slot].page_map->stats.connected_clients;
+	const uint64_t clients = sup->node.proxy_page[slot]->stats.connected_clients;
 
 	return MIN(clients, INT32_MAX) + 2 * TRANSFER_LANES;
 }
@@ -139,9 +139,9 @@ static uint64_t weight_of(const struct supervisor *sup, uint32_t slot)
 /* Returns the descriptors that the supervisor needs besides those of a new handover. */
 static uint64_t descriptors_reserved(const struct supervisor *sup)
 {
-	uint64_t reserved = FDS_RESERVED + FDS_PER_SLOT * (sup->shards + sup->proxies);
+	uint64_t reserved = FDS_RESERVED + FDS_PER_SLOT * (sup->node.shards + sup->node.proxies);
 
-	for (const struct handover *h = handovers; h < handovers + sup->proxies; h++)
+	for (const struct handover *h = handovers; h < handovers + sup->node.proxies; h++)
 		reserved += h->state == ASKED ? h->sockets_max : count(h);
 	return reserved;
 }
@@ -157,7 +157,7 @@ static uint64_t weight_of_all(const struct supervisor *sup)
 {
 	uint64_t all = 0;
 
-	for (uint32_t i = 0; i < sup->proxies; i++)
+	for (uint32_t i = 0; i < sup->node.proxies; i++)
 		all += handovers[i].state == NONE ? weight_of(sup, i) : 0;
 	return all;
 }

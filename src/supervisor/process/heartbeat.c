@@ -16,8 +16,8 @@
 
 #include "bulkhead/base/log.h"
 #include "bulkhead/net/ticker.h"
+#include "bulkhead/supervisor/proc.h"
 
-#include "process/proc.h"
 #include "process/roles.h"
 
 /* Closing the control socket without exiting: the role cannot be told anything any more. */
@@ -53,7 +53,7 @@ static bool is_stopped(const struct slot *slot)
 
 static void check_frozen(struct slot *slot, bool has_beaten, uint32_t elapsed_ms)
 {
-	const uint32_t limit_ms = (uint32_t)slot->sup->settings.worker_frozen_ms;
+	const uint32_t limit_ms = (uint32_t)slot->sup->node.settings.worker_frozen_ms;
 	const bool was_frozen = slot->is_frozen;
 
 	slot->is_frozen = !has_beaten && is_stopped(slot);
@@ -71,7 +71,7 @@ static void check_frozen(struct slot *slot, bool has_beaten, uint32_t elapsed_ms
 
 static void check_beat(struct slot *slot, bool has_beaten, uint32_t elapsed_ms)
 {
-	const struct settings *s = &slot->sup->settings;
+	const struct settings *s = &slot->sup->node.settings;
 	uint32_t phase = atomic_load_explicit(&slot->crashpage->phase, memory_order_relaxed);
 	uint64_t limit_ms = (uint64_t)s->worker_stall_ms;
 

@@ -35,7 +35,7 @@
 #include "bulkhead/base/thread.h"
 #include "bulkhead/ipc/procfd.h"
 
-#include "config/certificates.h"
+#include "certificates.h"
 #include "crossshard/proxydeath.h"
 #include "process/deaths.h"
 #include "process/handover.h"
@@ -45,7 +45,7 @@
 
 static void set_limits(const struct slot *slot)
 {
-	const struct settings *s = &slot->sup->settings;
+	const struct settings *s = &slot->sup->node.settings;
 	struct rlimit core;
 
 	/* A dump can contain passwords and data, so the operator's limit is never raised. */
@@ -234,7 +234,8 @@ static bool prepare_standby(struct supervisor *sup, enum role role, uint32_t ind
 	const struct slot next = {
 		.sup = sup, .role = role, .index = index, .generation = s->generation
 	};
-	const int credentials = role == ROLE_GOSSIP ? certificates_peer_bundle(&sup->settings) : -1;
+	const int credentials =
+		role == ROLE_GOSSIP ? certificates_peer_bundle(&sup->node.settings) : -1;
 	const pid_t pid = fork_role(&next, credentials, &s->control);
 
 	if (pid > 0 && !child_adopt(sup, &s->child, pid)) {
@@ -252,7 +253,7 @@ bool spawn_standbys(struct supervisor *sup, uint32_t shards)
 		if (!prepare_standby(sup, ROLE_WORKER, i))
 			return false;
 	}
-	return !sup->has_gossip || prepare_standby(sup, ROLE_GOSSIP, 0);
+	return !sup->node.has_gossip || prepare_standby(sup, ROLE_GOSSIP, 0);
 }
 
 void spawn_drop_standbys(void)

@@ -9,19 +9,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "bulkhead/ipc/control.h"
-
-enum slot_state {
-	SLOT_DOWN,     /* no process, and none wanted: before the start, or after the shutdown */
-	SLOT_STARTING, /* spawned; HELLO is awaited */
-	SLOT_LOADING,  /* greeted; READY is awaited */
-	SLOT_UP,
-	SLOT_DRAINING, /* asked to finish what it has begun and to exit */
-	SLOT_STOPPING, /* signalled; only its death is awaited */
-	SLOT_BACKOFF,  /* no process; the next start is delayed */
-	SLOT_HELD,     /* no process; a restart cannot help until the operator has acted */
-	SLOT_STATES
-};
+#include "bulkhead/supervisor/roles.h"
 
 enum slot_event {
 	SLOT_START,        /* the supervisor's start */
@@ -108,10 +96,6 @@ struct policy_step policy_next(struct policy *p, enum slot_event event,
 /* The delay in ms before restart number `failures` in a row (1: at once, 0 ms). */
 uint32_t policy_backoff_ms(uint32_t failures, uint32_t jitter);
 
-/* Tells whether a process exists in this state. */
-bool policy_is_live(enum slot_state state);
-
-const char *slot_state_name(enum slot_state state); /* "up" */
 const char *slot_event_name(enum slot_event event);
 
 /* ---- warm or cold ------------------------------------------------------------------------- */

@@ -98,7 +98,7 @@ static void start(struct probe *p, char *const *argv, const char *dir)
 	if (err == 0)
 		return;
 	snprintf(p->cause, sizeof(p->cause), "%s", strerror(-err));
-	ev_timer_start(p->sup->loop, &p->not_started);
+	ev_timer_start(p->sup->node.loop, &p->not_started);
 }
 
 static void start_trial(struct probe *p, const struct trial *trial)

@@ -1,5 +1,6 @@
 /* What the kernel tells about a process. */
-#include "process/proc.h"
+
+#include "bulkhead/supervisor/proc.h"
 
 #include <dirent.h>
 #include <errno.h>

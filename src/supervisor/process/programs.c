@@ -25,9 +25,8 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
-
-#include "systemd/fdstore.h"
-#include "systemd/notify.h"
+#include "bulkhead/supervisor/fdstore.h"
+#include "bulkhead/supervisor/notify.h"
 
 #define SUPERVISOR_NAME "bulkheadd"
 

@@ -18,7 +18,7 @@
 #include "bulkhead/base/panic.h"
 
 #include "admin/admin.h"
-#include "gossip/sole_primary.h"
+#include "cluster/sole_primary.h"
 #include "process/handover.h"
 #include "process/probe.h"
 #include "process/roles.h"
@@ -92,7 +92,7 @@ static void ask(struct admin_client *client)
 	(void)handover_report_dropped(slot, NULL); /* of a restart that nobody has watched */
 	if (!job->is_now) {
 		sole_primary_begin_pause(slot->sup);
-		handover_ask(slot, (uint32_t)slot->sup->settings.restart_deadline_ms);
+		handover_ask(slot, (uint32_t)slot->sup->node.settings.restart_deadline_ms);
 		if (slot->role == ROLE_SEARCH)
 			saved_indexes_ask(slot->sup, SAVE_FOR_RESTART);
 	}
@@ -109,7 +109,7 @@ static enum operation kind_of(const struct restart_job *job, const struct slot *
 static void on_probed(struct supervisor *sup, uint64_t client_id, const char *error,
 		      const char *output)
 {
-	struct admin_client *client = operation_find_checking(sup, client_id);
+	struct admin_client *client = operation_find_checking(client_id);
 	char why[HANDOVER_WHY_MAX];
 
 	(void)output;
@@ -135,12 +135,12 @@ static void on_probed(struct supervisor *sup, uint64_t client_id, const char *er
 static void choose_all_slots(struct restart_job *job, struct supervisor *sup)
 {
 	job->n = 0;
-	job->shards = sup->shards;
-	for (uint32_t i = 0; i < sup->shards; i++)
+	job->shards = sup->node.shards;
+	for (uint32_t i = 0; i < sup->node.shards; i++)
 		job->slots[job->n++] = &sup->worker[i];
-	for (uint32_t i = 0; i < sup->proxies; i++)
+	for (uint32_t i = 0; i < sup->node.proxies; i++)
 		job->slots[job->n++] = &sup->proxy[i];
-	if (sup->has_gossip)
+	if (sup->node.has_gossip)
 		job->slots[job->n++] = &sup->gossip;
 	if (search_is_open(sup))
 		job->slots[job->n++] = &sup->search;
@@ -154,7 +154,7 @@ static void check_slot(struct admin_client *client)
 	/* A reshard may have ended during the wait. */
 	if (job->is_rolling && job->at == 0)
 		choose_all_slots(job, client->sup);
-	if (slot->role == ROLE_WORKER && job->shards != client->sup->shards) {
+	if (slot->role == ROLE_WORKER && job->shards != client->sup->node.shards) {
 		operation_refuse(client, EX_TEMPFAIL, "a reshard has replaced the workers", "");
 		return;
 	}
@@ -243,7 +243,7 @@ void restart_begin(struct admin_client *client, struct slot *const *slots, uint3
 	BH_ASSERT(n > 0 && n <= SLOTS_MAX && !client->job);
 	job->client = client;
 	job->n = n;
-	job->shards = client->sup->shards;
+	job->shards = client->sup->node.shards;
 	job->is_now = is_now;
 	for (uint32_t i = 0; i < n; i++)
 		job->slots[i] = slots[i];

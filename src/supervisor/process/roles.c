@@ -18,12 +18,17 @@
 
 enum { GOSSIP_STOP_MS = 3 * GOSSIP_DRAIN_MS }; /* STOP to SIGKILL */
 
-const char *slot_name(const struct slot *slot)
+const char *role_slot_name(enum role role, uint32_t index)
 {
 	static char text[48];
 
-	snprintf(text, sizeof(text), "%s %u", role_name(slot->role), slot->index);
+	snprintf(text, sizeof(text), "%s %u", role_name(role), index);
 	return text;
+}
+
+const char *slot_name(const struct slot *slot)
+{
+	return role_slot_name(slot->role, slot->index);
 }
 
 const char *slot_label(const struct slot *slot)
@@ -88,9 +93,9 @@ static void slot_init(struct slot *slot, struct supervisor *sup, enum role role,
 
 void roles_init(struct supervisor *sup)
 {
-	for (uint32_t i = 0; i < sup->shards; i++)
+	for (uint32_t i = 0; i < sup->node.shards; i++)
 		slot_init(&sup->worker[i], sup, ROLE_WORKER, i);
-	for (uint32_t i = 0; i < sup->proxies; i++)
+	for (uint32_t i = 0; i < sup->node.proxies; i++)
 		slot_init(&sup->proxy[i], sup, ROLE_PROXY, i);
 	slot_init(&sup->gossip, sup, ROLE_GOSSIP, 0);
 	slot_init(&sup->search, sup, ROLE_SEARCH, 0);
@@ -120,8 +125,7 @@ void roles_start(struct supervisor *sup)
 
 static uint32_t peer_wait_left_ms(const struct supervisor *sup)
 {
-	const uint64_t now_ms = clock_mono_ms(),
-		       until_ms = sup->segments.clock_map->shutdown.until_ms;
+	const uint64_t now_ms = clock_mono_ms(), until_ms = sup->node.clock_page->shutdown.until_ms;
 
 	if (until_ms <= now_ms)
 		return 0;
@@ -130,7 +134,7 @@ static uint32_t peer_wait_left_ms(const struct supervisor *sup)
 
 static struct policy_limits limits_for(const struct slot *slot)
 {
-	const struct settings *s = &slot->sup->settings;
+	const struct settings *s = &slot->sup->node.settings;
 
 	if (!role_is_essential(slot->role))
 		return (struct policy_limits){ .hello_ms = HELLO_MS,
@@ -163,11 +167,11 @@ static void send_signal(struct slot *slot, int sig)
 static void set_timer(struct slot *slot, const struct policy_step *step)
 {
 	if (step->actions & (SLOT_DO_ARM | SLOT_DO_DISARM))
-		ev_timer_stop(slot->sup->loop, &slot->timer);
+		ev_timer_stop(slot->sup->node.loop, &slot->timer);
 	if (step->actions & SLOT_DO_ARM) {
-		ev_now_update(slot->sup->loop);
+		ev_now_update(slot->sup->node.loop);
 		ev_timer_set(&slot->timer, step->timer_ms / 1000.0, 0.0);
-		ev_timer_start(slot->sup->loop, &slot->timer);
+		ev_timer_start(slot->sup->node.loop, &slot->timer);
 	}
 }
 
@@ -211,7 +215,7 @@ enum heartbeat_state heartbeat_state_of(const struct slot *slot)
 bool slot_is_repairing(const struct slot *slot)
 {
 	return slot->role == ROLE_WORKER &&
-	       clockpage_is_repairing(slot->sup->segments.clock_map, slot->index);
+	       clockpage_is_repairing(slot->sup->node.clock_page, slot->index);
 }
 
 struct control_shard_state roles_shard_state(const struct slot *worker)
@@ -244,15 +248,15 @@ void roles_announce_shard(struct slot *worker)
 	if (worker->announced.state == SHARD_UP || now.down_since_ms == 0)
 		now.down_since_ms = clock_mono_ms();
 	worker->announced = now;
-	roles_broadcast(worker->sup, ROLE_PROXY, CONTROL_SHARD_STATE, &now, sizeof(now), -1);
+	roles_broadcast(&worker->sup->node, ROLE_PROXY, CONTROL_SHARD_STATE, &now, sizeof(now), -1);
 }
 
-void roles_broadcast(struct supervisor *sup, enum role role, enum control_type type,
+void roles_broadcast(const struct node *node, enum role role, enum control_type type,
 		     const void *payload, size_t len, int fd)
 {
 	struct slot *slot;
 
-	slots_each(slot, i, sup)
+	slots_each(slot, i, supervisor_of(node))
 	{
 		if (slot->role == role && slot->is_granted)
 			channel_send(&slot->channel, type, payload, len, fd);
@@ -328,7 +332,7 @@ void roles_assert_slots(struct supervisor *sup)
 	struct slot *slot;
 
 	slots_each(slot, i, sup) assert_slot(slot);
-	for (uint32_t i = 0; i < sup->proxies; i++)
+	for (uint32_t i = 0; i < sup->node.proxies; i++)
 		assert_proxy(&sup->proxy[i]);
 }
 
@@ -339,4 +343,67 @@ void slot_violation(struct slot *slot, const char *why)
 	log_error("%s: %s: SIGKILL", slot_label(slot), why);
 	snprintf(slot->reason, sizeof(slot->reason), "%s", why);
 	slot_event(slot, SLOT_VIOLATION);
+}
+
+static struct slot *slot_of(const struct node *node, enum role role, uint32_t index)
+{
+	struct supervisor *sup = supervisor_of(node);
+
+	if (role_is_essential(role))
+		return role == ROLE_PROXY ? &sup->proxy[index] : &sup->worker[index];
+	BH_ASSERT(role == ROLE_GOSSIP || role == ROLE_SEARCH);
+	return role == ROLE_GOSSIP ? &sup->gossip : &sup->search;
+}
+
+struct role_status slot_status(const struct slot *slot)
+{
+	return (struct role_status){
+		.role = slot->role,
+		.index = slot->index,
+		.state = slot->policy.state,
+		.generation = slot->generation,
+		.pid = slot->pid,
+		.is_granted = slot->is_granted,
+		.heartbeat = heartbeat_state_of(slot),
+		.still_ms = slot->still_ms,
+		.spawned_ns = slot->spawned_ns,
+		.ready_ns = slot->ready_ns,
+		.deaths = slot->deaths,
+		.log = slot->log,
+		.crashpage = slot->crashpage,
+		.reason = slot->reason,
+	};
+}
+
+struct role_status role_status(const struct node *node, enum role role, uint32_t index)
+{
+	return slot_status(slot_of(node, role, index));
+}
+
+bool role_status_at(const struct node *node, uint32_t position, struct role_status *ret)
+{
+	struct supervisor *sup = supervisor_of(node);
+
+	if (position >= supervisor_slot_count(sup))
+		return false;
+	*ret = slot_status(supervisor_slot(sup, position));
+	return true;
+}
+
+void role_send(const struct node *node, enum role role, uint32_t index, enum control_type type,
+	       const void *payload, size_t len, int fd)
+{
+	channel_send(&slot_of(node, role, index)->channel, type, payload, len, fd);
+}
+
+void role_send_tail(const struct node *node, enum role role, uint32_t index, enum control_type type,
+		    const void *payload, size_t len, const void *tail, size_t tail_len)
+{
+	channel_send_tail(&slot_of(node, role, index)->channel, type, payload, len, tail, tail_len,
+			  -1);
+}
+
+void role_fail(const struct node *node, enum role role, uint32_t index, const char *why)
+{
+	slot_violation(slot_of(node, role, index), why);
 }

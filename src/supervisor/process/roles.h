@@ -21,9 +21,8 @@ const char *slot_label(const struct slot *slot);
 /* "worker 3"; likewise. */
 const char *slot_name(const struct slot *slot);
 
-/* Sends a message to every granted process of a role. */
-void roles_broadcast(struct supervisor *sup, enum role role, enum control_type type,
-		     const void *payload, size_t len, int fd);
+/* Returns what other folders may know of the slot. */
+struct role_status slot_status(const struct slot *slot);
 
 /* As of the last tick. */
 enum heartbeat_state heartbeat_state_of(const struct slot *slot);

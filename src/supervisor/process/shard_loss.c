@@ -4,14 +4,14 @@
 
 #include "bulkhead/base/log.h"
 
-#include "jobs/snapshots.h"
+#include "snapshots.h"
 
 /* A replica that has been away for long may still return, so the entries that the proxies have
  * freed count too. Tools that only fetch an RDB file announce no port. */
 static bool has_had_replica(const struct supervisor *sup)
 {
-	for (uint32_t i = 0; i < sup->proxies; i++) {
-		const struct feed_replicas *table = &sup->segments.proxy[i].page_map->feed;
+	for (uint32_t i = 0; i < sup->node.proxies; i++) {
+		const struct feed_replicas *table = &sup->node.proxy_page[i]->feed;
 
 		for (uint32_t r = 0; r < table->used && r < FEED_REPLICAS_MAX; r++) {
 			if (table->replica[r].port != 0)
@@ -23,7 +23,7 @@ static bool has_had_replica(const struct supervisor *sup)
 
 bool shard_loss_stops_node(const struct supervisor *sup)
 {
-	return (sup->was_ready || sup->is_adopted) &&
+	return (sup->node.was_ready || sup->node.is_adopted) &&
 	       (snapshots_has_saved_data(sup) || has_had_replica(sup));
 }
 

@@ -21,13 +21,13 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/crdt/delta.h"
 #include "bulkhead/mesh/page.h"
+#include "bulkhead/supervisor/notify.h"
 
 #include "admin/admin.h"
-#include "admin/shard_figures.h"
-#include "jobs/snapshots.h"
 #include "operations/operations.h"
 #include "process/roles.h"
-#include "systemd/notify.h"
+#include "shard_figures.h"
+#include "snapshots.h"
 #include "upgrade/upgrade.h"
 #include "wal/logswitch_state.h"
 
@@ -51,30 +51,30 @@ static struct {
 
 static struct node_shutdown *words(const struct supervisor *sup)
 {
-	return &sup->segments.clock_map->shutdown;
+	return &sup->node.clock_page->shutdown;
 }
 
 bool shutdown_has_lagging_peer(const struct supervisor *sup)
 {
 	uint64_t positions[BH_SHARDS_MAX];
 
-	if (!sup->has_gossip || !sup->was_ready || sup->gossip.policy.state != SLOT_UP)
+	if (!sup->node.has_gossip || !sup->node.was_ready || sup->gossip.policy.state != SLOT_UP)
 		return false;
-	for (uint32_t i = 0; i < sup->shards; i++)
-		positions[i] = shard_figures_page(sup, i)->replica.committed_own;
-	const struct write_position last = { positions, sup->shards,
-					     definition_position_now(shard_figures_page(sup, 0),
-								     sup->segments.clock_map) };
+	for (uint32_t i = 0; i < sup->node.shards; i++)
+		positions[i] = node_shard_page(&sup->node, i)->replica.committed_own;
+	const struct write_position last = { positions, sup->node.shards,
+					     definition_position_now(node_shard_page(&sup->node, 0),
+								     sup->node.clock_page) };
 
-	return !gossippage_is_acked(sup->segments.gossip_map, &last);
+	return !gossippage_is_acked(sup->node.gossip_page, &last);
 }
 
 bool shutdown_can_hand_over(const struct supervisor *sup)
 {
 	struct gossip_status status;
 
-	return sup->has_gossip && sup->gossip.policy.state == SLOT_UP &&
-	       gossippage_status(sup->segments.gossip_map, clock_mono_ms(), &status) &&
+	return sup->node.has_gossip && sup->gossip.policy.state == SLOT_UP &&
+	       gossippage_status(sup->node.gossip_page, clock_mono_ms(), &status) &&
 	       status.mesh.primary.can_hand_over;
 }
 
@@ -82,7 +82,7 @@ bool shutdown_can_hand_over(const struct supervisor *sup)
  * transaction: a replica may lack the memory for it. */
 static uint64_t handover_position(const struct supervisor *sup, const struct replica_words *ring)
 {
-	const uint64_t half = (uint64_t)sup->settings.peer_backlog_size / sup->shards / 2;
+	const uint64_t half = (uint64_t)sup->node.settings.peer_backlog_size / sup->node.shards / 2;
 	const uint64_t lag_max = half < PORTABLE_ITEM_BYTES_MAX ? half : PORTABLE_ITEM_BYTES_MAX;
 	const uint64_t own = ring->committed_own, begin = ring->begin;
 	const uint64_t omitted = __atomic_load_n(&ring->omitted_end, __ATOMIC_RELAXED);
@@ -98,21 +98,22 @@ static bool has_current_peer(const struct supervisor *sup, bool or_backlog)
 {
 	const struct partset any = { 0 };
 	uint64_t positions[BH_SHARDS_MAX];
-	const struct write_position last = { .backlogs = positions, .shards = sup->shards };
+	const struct write_position last = { .backlogs = positions, .shards = sup->node.shards };
 
-	for (uint32_t i = 0; i < sup->shards; i++) {
-		const struct replica_words *ring = &shard_figures_page(sup, i)->replica;
+	for (uint32_t i = 0; i < sup->node.shards; i++) {
+		const struct replica_words *ring = &node_shard_page(&sup->node, i)->replica;
 
 		positions[i] = or_backlog ? handover_position(sup, ring) : ring->committed_own;
 	}
-	return gossippage_count_acks(sup->segments.gossip_map, &last, &any) > 0;
+	return gossippage_count_acks(sup->node.gossip_page, &last, &any) > 0;
 }
 
 /* A replica that needs a state sync still looks ready for a second. */
 static bool has_successor(const struct supervisor *sup)
 {
 	return shutdown_can_hand_over(sup) &&
-	       (cluster_mode(&sup->settings).replies_need_majority || has_current_peer(sup, true));
+	       (cluster_mode(&sup->node.settings).replies_need_majority ||
+		has_current_peer(sup, true));
 }
 
 /* Returns true if a successor would lack writes now, and a state sync is delivering them. */
@@ -121,7 +122,7 @@ static bool awaits_state_sync(const struct supervisor *sup)
 	struct gossip_status status;
 	bool is_copying = false;
 
-	if (!gossippage_status(sup->segments.gossip_map, clock_mono_ms(), &status))
+	if (!gossippage_status(sup->node.gossip_page, clock_mono_ms(), &status))
 		return false;
 	for (unsigned i = 0; i < status.mesh.peer_count; i++)
 		is_copying |= status.mesh.peer[i].is_copying != 0;
@@ -134,7 +135,7 @@ static bool awaits_reconnection(const struct supervisor *sup)
 {
 	const uint64_t now_ms = clock_mono_ms();
 
-	return sup->segments.clock_map->expects_primary && !has_current_peer(sup, false) &&
+	return sup->node.clock_page->expects_primary && !has_current_peer(sup, false) &&
 	       now_ms < request.lagged_ms + RECONNECT_MS && now_ms < words(sup)->until_ms;
 }
 
@@ -147,7 +148,7 @@ static void notify_waiting(uint64_t timeout_ms)
 /* Returns false if the shutdown must go on. */
 static bool extend_wait(const struct supervisor *sup)
 {
-	const uint64_t timeout_ms = (uint64_t)sup->settings.shutdown_timeout * 1000;
+	const uint64_t timeout_ms = (uint64_t)sup->node.settings.shutdown_timeout * 1000;
 
 	if (request.extensions == EXTENSIONS_MAX || !awaits_state_sync(sup))
 		return false;
@@ -168,8 +169,8 @@ static bool may_discard_data(void)
 /* After the supervisor has renamed a new WAL, each worker syncs that name. */
 static bool is_wal_name_unsynced(const struct supervisor *sup)
 {
-	for (uint32_t i = 0; i < sup->shards && logswitch_has_all(sup); i++) {
-		const struct shardpage *page = shard_figures_page(sup, i);
+	for (uint32_t i = 0; i < sup->node.shards && logswitch_has_all(sup); i++) {
+		const struct shardpage *page = node_shard_page(&sup->node, i);
 
 		if (page->log.base == LOG_BASE_SAVED && page->checkpoint.error == 0)
 			return true;
@@ -182,11 +183,12 @@ static bool awaits_wal_switch(struct supervisor *sup)
 {
 	struct slot *slot;
 
-	if (may_discard_data() || (!sup->was_ready && !sup->is_adopted) ||
-	    (!sup->settings.appendonly && !sup->log.is_proposed && !snapshots_save_at_stop(sup)) ||
+	if (may_discard_data() || (!sup->node.was_ready && !sup->node.is_adopted) ||
+	    (!sup->node.settings.appendonly && !sup->log.is_proposed &&
+	     !snapshots_save_at_stop(sup)) ||
 	    (!operations_judge(sup, OPERATION_STOP).why && !is_wal_name_unsynced(sup)))
 		return false;
-	request.has_awaited_wal |= sup->settings.appendonly && !sup->log.is_proposed;
+	request.has_awaited_wal |= sup->node.settings.appendonly && !sup->log.is_proposed;
 	slots_each(slot, i, sup)
 	{
 		if (role_is_essential(slot->role) && slot->policy.state == SLOT_HELD)
@@ -200,9 +202,9 @@ static void report_wal_progress(const struct supervisor *sup)
 {
 	uint64_t progress = 0;
 
-	for (uint32_t i = 0; i < sup->shards; i++)
-		progress +=
-			sup->worker[i].generation + shard_figures_page(sup, i)->checkpoint.progress;
+	for (uint32_t i = 0; i < sup->node.shards; i++)
+		progress += sup->worker[i].generation +
+			    node_shard_page(&sup->node, i)->checkpoint.progress;
 	if (progress != request.wal_progress)
 		notify_send("STATUS=Writing the data before stopping\nEXTEND_TIMEOUT_USEC=%d",
 			    SYSTEMD_MARGIN_MS * 1000);
@@ -224,16 +226,16 @@ static void cancel(struct supervisor *sup, const char *why)
 /* Returns true if a failing WAL has writes in its buffer that no peer has. */
 static bool has_unwritable_wal(const struct supervisor *sup)
 {
-	bool is_failing = sup->segments.clock_map->escrow.is_missing;
+	bool is_failing = sup->node.clock_page->escrow.is_missing;
 
-	for (uint32_t i = 0; i < sup->shards; i++) {
-		const struct log_words *log = &shard_figures_page(sup, i)->log;
+	for (uint32_t i = 0; i < sup->node.shards; i++) {
+		const struct log_words *log = &node_shard_page(&sup->node, i)->log;
 
 		is_failing |= log->error != 0 && log->committed > log->synced;
 	}
-	return is_failing && sup->settings.appendonly && logswitch_has_all(sup) &&
-	       (sup->was_ready || sup->is_adopted) &&
-	       !(sup->has_gossip && has_current_peer(sup, false));
+	return is_failing && sup->node.settings.appendonly && logswitch_has_all(sup) &&
+	       (sup->node.was_ready || sup->node.is_adopted) &&
+	       !(sup->node.has_gossip && has_current_peer(sup, false));
 }
 
 /* Returns true if the stop loses no data. Otherwise the shutdown waits, or has been cancelled. */
@@ -271,16 +273,16 @@ static void stop(struct supervisor *sup)
 		log_error("stopping without a WAL: the data in memory is not saved");
 		sup->exit_code = EX_IOERR;
 	}
-	sup->node_hooks->stop(sup);
+	sup->node.hooks->stop(&sup->node);
 }
 
 static void begin(struct supervisor *sup, bool is_by_client, uint32_t flags)
 {
 	struct node_shutdown *w = words(sup);
-	const uint64_t timeout_ms = (uint64_t)sup->settings.shutdown_timeout * 1000;
+	const uint64_t timeout_ms = (uint64_t)sup->node.settings.shutdown_timeout * 1000;
 
-	if (sup->is_stopping) {
-		sup->node_hooks->stop(sup);
+	if (sup->node.is_stopping) {
+		sup->node.hooks->stop(&sup->node);
 		return;
 	}
 	if (is_by_client || !w->is_waiting) {
@@ -307,7 +309,7 @@ static void begin(struct supervisor *sup, bool is_by_client, uint32_t flags)
 	} else if (!w->is_waiting) {
 		w->is_waiting = true;
 		log_info("holding writes, and waiting up to %d s for lagging peers",
-			 sup->settings.shutdown_timeout);
+			 sup->node.settings.shutdown_timeout);
 		request.lagged_ms = clock_mono_ms();
 		notify_waiting(timeout_ms);
 	}
@@ -327,13 +329,13 @@ void shutdown_restart(struct supervisor *sup)
 
 void shutdown_abort(struct supervisor *sup)
 {
-	if (!sup->is_stopping && words(sup)->is_waiting)
+	if (!sup->node.is_stopping && words(sup)->is_waiting)
 		cancel(sup, "by SHUTDOWN ABORT");
 }
 
 void shutdown_tick(struct supervisor *sup)
 {
-	if (sup->is_stopping || !words(sup)->is_waiting)
+	if (sup->node.is_stopping || !words(sup)->is_waiting)
 		return;
 	if (awaits_wal_switch(sup)) {
 		report_wal_progress(sup);

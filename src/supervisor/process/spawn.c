@@ -42,15 +42,15 @@ void spawn_locate(const struct supervisor *sup)
 	programs_open();
 	programs_require(spawn_program_name(ROLE_PROXY));
 	programs_require(spawn_program_name(ROLE_WORKER));
-	if (cluster_mode(&sup->settings).is_member) {
+	if (cluster_mode(&sup->node.settings).is_member) {
 		programs_require(spawn_program_name(ROLE_GOSSIP));
 		programs_require("bulkhead-dialer");
 	}
-	if (sup->settings.admin_port != 0 || sup->settings.statsd_address[0] != '\0')
+	if (sup->node.settings.admin_port != 0 || sup->node.settings.statsd_address[0] != '\0')
 		programs_require(MONITOR_PROGRAM);
-	if (sup->settings.otlp_endpoint[0] != '\0')
+	if (sup->node.settings.otlp_endpoint[0] != '\0')
 		programs_require(TRACER_PROGRAM);
-	if (sup->settings.primary_port != 0)
+	if (sup->node.settings.primary_port != 0)
 		programs_require(RELAY_PROGRAM);
 }
 

@@ -1,4 +1,5 @@
-#include "process/ulimits.h"
+
+#include "bulkhead/supervisor/ulimits.h"
 
 #include <inttypes.h>
 #include <limits.h>

@@ -11,10 +11,9 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/log.h"
-
-#include "disk/disk.h"
-#include "systemd/fdstore.h"
-#include "upgrade/inherit.h"
+#include "bulkhead/supervisor/disk.h"
+#include "bulkhead/supervisor/fdstore.h"
+#include "bulkhead/supervisor/inherit.h"
 
 #define NAME "search.saved"
 
@@ -58,10 +57,10 @@ static void on_opened(struct disk_job *job, int result)
 
 void saved_indexes_prepare(const struct supervisor *sup)
 {
-	if (next.was_tried || !belongs_on_disk(&sup->settings))
+	if (next.was_tried || !belongs_on_disk(&sup->node.settings))
 		return;
 	next.was_tried = true;
-	next.dir_fd = sup->dir_fd;
+	next.dir_fd = sup->node.dir_fd;
 	next.job =
 		(struct disk_job){ .what = "opening " NAME, .run = open_next, .done = on_opened };
 	disk_submit(DISK_BULK, &next.job);
@@ -85,7 +84,7 @@ void saved_indexes_ask(struct supervisor *sup, enum search_save reason)
 	if (search->policy.state != SLOT_UP)
 		return;
 	saved_indexes_pass_on(NULL);
-	file = take_new_file(&sup->settings);
+	file = take_new_file(&sup->node.settings);
 	if (file < 0) {
 		log_warn("cannot create " NAME ": %m; the indexes will be built anew");
 	} else {
@@ -94,7 +93,8 @@ void saved_indexes_ask(struct supervisor *sup, enum search_save reason)
 	}
 	channel_send(&search->channel, CONTROL_SEARCH_SAVE, &(uint8_t){ reason }, 1, -1);
 	if (reason == SAVE_FOR_UPGRADE)
-		awaited_until_ms = clock_mono_ms() + (uint64_t)sup->settings.shutdown_deadline_ms;
+		awaited_until_ms =
+			clock_mono_ms() + (uint64_t)sup->node.settings.shutdown_deadline_ms;
 }
 
 bool saved_indexes_are_awaited(const struct supervisor *sup)

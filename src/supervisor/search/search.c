@@ -14,9 +14,9 @@
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/ipc/searchpage.h"
 #include "bulkhead/ipc/shardpage.h"
+#include "bulkhead/supervisor/disk.h"
 
 #include "admin/admin.h"
-#include "disk/disk.h"
 #include "process/roles.h"
 #include "search/saved.h"
 
@@ -56,15 +56,15 @@ static void reserve(const struct supervisor *sup, const struct search_cache_head
 /* The file may be of other data, as after a restore, so no key is evicted on its word. */
 void search_reserve_memory(const struct supervisor *sup)
 {
-	const int fd =
-		openat(sup->dir_fd, CACHE_FILE, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
+	const int fd = openat(sup->node.dir_fd, CACHE_FILE,
+			      O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
 	struct search_cache_head head;
 
 	if (fd < 0)
 		return;
 	if (SEARCH_IS_BUILT && read(fd, &head, sizeof(head)) == (ssize_t)sizeof(head) &&
 	    head.check == ~(head.built_bytes + head.built_data_bytes + head.built_names)) {
-		if (sup->settings.maxmemory_policy != POLICY_NOEVICTION)
+		if (sup->node.settings.maxmemory_policy != POLICY_NOEVICTION)
 			head.built_bytes = 0;
 		reserve(sup, &head);
 	}
@@ -73,7 +73,7 @@ void search_reserve_memory(const struct supervisor *sup)
 
 static int open_cache(struct disk_job *job)
 {
-	const int fd = openat(cache.sup->dir_fd, CACHE_FILE,
+	const int fd = openat(cache.sup->node.dir_fd, CACHE_FILE,
 			      O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
 
 	(void)job;
@@ -92,10 +92,10 @@ static void on_opened(struct disk_job *job, int result)
 {
 	if (result >= 0)
 		cache.fd = result;
-	else if (!cache.sup->is_dir_read_only)
+	else if (!cache.sup->node.is_dir_read_only)
 		log_warn("cannot open %s/" CACHE_FILE
 			 ": %s; HNSW graphs are built anew at each start",
-			 cache.sup->dir, strerror(-result));
+			 cache.sup->node.dir, strerror(-result));
 	stop_waiting(job);
 }
 
@@ -123,10 +123,10 @@ void search_greet(struct slot *search)
 /* A worker that is recovering may not have loaded its definitions yet. */
 static bool has_index(const struct supervisor *sup)
 {
-	for (uint32_t i = 0; i < sup->shards; i++) {
+	for (uint32_t i = 0; i < sup->node.shards; i++) {
 		if (sup->worker[i].policy.state == SLOT_UP
-			    ? shard_figures_page(sup, i)->search.index_count > 0
-			    : sup->has_search)
+			    ? node_shard_page(&sup->node, i)->search.index_count > 0
+			    : sup->node.has_search)
 			return true;
 	}
 	return false;
@@ -139,17 +139,17 @@ static bool is_wanted(const struct supervisor *sup)
 
 bool search_is_starting(const struct supervisor *sup)
 {
-	return sup->segments.search_map->indexes == 0 && is_wanted(sup);
+	return sup->node.search_page->indexes == 0 && is_wanted(sup);
 }
 
 static void publish_readiness(const struct supervisor *sup)
 {
-	const struct searchpage *page = sup->segments.search_map;
+	const struct searchpage *page = sup->node.search_page;
 	const bool cannot_search = (page->indexes == 0 && has_index(sup)) ||
 				   page->indexes_building + page->indexes_failed > 0;
 
-	if (sup->segments.clock_map->cannot_search != cannot_search)
-		sup->segments.clock_map->cannot_search = cannot_search;
+	if (sup->node.clock_page->cannot_search != cannot_search)
+		sup->node.clock_page->cannot_search = cannot_search;
 }
 
 static bool is_any_restart_running(const struct supervisor *sup)
@@ -166,7 +166,7 @@ static void start(struct supervisor *sup)
 	if (cache.state == CACHE_CLOSED) {
 		begin_opening(sup);
 	} else if (cache.state == CACHE_SETTLED) {
-		sup->has_search = true;
+		sup->node.has_search = true;
 		policy_init(&sup->search.policy);
 		slot_event(&sup->search, SLOT_START);
 	}
@@ -193,10 +193,10 @@ void search_reconcile(struct supervisor *sup)
 {
 	struct slot *search = &sup->search, *peer;
 
-	if (sup->is_stopping || is_switching_shards(sup))
+	if (sup->node.is_stopping || is_switching_shards(&sup->node))
 		return;
 	publish_readiness(sup);
-	if (!sup->was_ready)
+	if (!sup->node.was_ready)
 		return;
 	if (is_wanted(sup) || (SEARCH_IS_BUILT && is_asked_for)) {
 		wanted_ms = clock_mono_ms();
@@ -205,10 +205,10 @@ void search_reconcile(struct supervisor *sup)
 		if (search->policy.state == SLOT_DOWN)
 			start(sup);
 	} else if (search->policy.state == SLOT_DOWN) {
-		if (sup->has_search || sup->segments.search_map->charged_bytes != 0)
+		if (sup->node.has_search || sup->node.search_page->charged_bytes != 0)
 			reserve(sup, &(struct search_cache_head){ 0 });
 		saved_indexes_pass_on(NULL);
-		sup->has_search = false;
+		sup->node.has_search = false;
 		search->died_ns = search->paused_ns = 0;
 	} else if (search_is_open(sup) && clock_mono_ms() - wanted_ms >= RETIRE_MS &&
 		   !is_any_restart_running(sup)) {
@@ -233,7 +233,7 @@ void search_ask_for(struct supervisor *sup)
 
 bool search_is_open(const struct supervisor *sup)
 {
-	return sup->has_search && !sup->search.policy.is_closing;
+	return sup->node.has_search && !sup->search.policy.is_closing;
 }
 
 void search_note_death(struct slot *search)

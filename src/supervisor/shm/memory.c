@@ -31,14 +31,14 @@
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/ipc/searchpage.h"
 #include "bulkhead/ipc/shardpage.h"
+#include "bulkhead/supervisor/cgroup.h"
 
-#include "jobs/exports.h"
-#include "jobs/snapshots.h"
-#include "process/cgroup.h"
+#include "exports.h"
 #include "shm/allowance.h"
 #include "shm/segments.h"
 #include "shm/sync_loan.h"
 #include "shm/transient.h"
+#include "snapshots.h"
 
 #define PROC_FILE_MAX 8192
 #define STAT_BLOCK_BYTES 512 /* whatever st_blksize says */
@@ -131,11 +131,11 @@ static void add_segments(const struct supervisor *sup, struct figures *f)
 	const struct segments *seg = &sup->segments;
 
 	f->pages += segment_bytes(seg->clock);
-	if (sup->has_gossip)
+	if (sup->node.has_gossip)
 		f->pages += segment_bytes(seg->gossip);
-	for (uint32_t i = 0; i < sup->shards; i++)
+	for (uint32_t i = 0; i < sup->node.shards; i++)
 		add_shard(sup, i, f);
-	for (uint32_t i = 0; i < sup->proxies; i++) {
+	for (uint32_t i = 0; i < sup->node.proxies; i++) {
 		const struct proxy_segments *p = &seg->proxy[i];
 
 		f->pages += segment_bytes(p->page);
@@ -206,7 +206,7 @@ static void add_processes(struct supervisor *sup, struct figures *f)
 			f->of_proxies += bytes;
 			add_holder(f, LEDGER_FIRST_PROXY + slot->index, slot, bytes);
 		} else if (slot->role == ROLE_SEARCH) {
-			const struct searchpage *page = sup->segments.search_map;
+			const struct searchpage *page = sup->node.search_page;
 			const uint64_t indexes = page->index_bytes;
 
 			f->of_searches = bytes > indexes ? bytes - indexes : 0;
@@ -256,10 +256,10 @@ static void publish_transient(const struct supervisor *sup, const struct figures
 	static struct {
 		uint64_t loop_turns, bytes;
 	} between[BH_SHARDS_MAX]; /* when the worker was last seen to get on */
-	struct node_memory *m = &sup->segments.clock_map->memory;
+	struct node_memory *m = &sup->node.clock_page->memory;
 	uint64_t bytes = f->of_proxies + f->of_searches + f->requests, running = 0;
 
-	for (uint32_t i = 0; i < sup->shards; i++) {
+	for (uint32_t i = 0; i < sup->node.shards; i++) {
 		uint64_t turns = PAGE_WORD(sup, i, stats.loop_turns);
 
 		if (turns != between[i].loop_turns || f->of_shard[i] < between[i].bytes ||
@@ -282,10 +282,10 @@ static void publish_transient(const struct supervisor *sup, const struct figures
 /* Indexes that have lost their process will need their memory again. */
 static void publish_reserved(const struct supervisor *sup, const struct figures *f)
 {
-	BH_ASSERT(sup->segments.search_map != NULL); /* else GCC 14 warns of a null access */
+	BH_ASSERT(sup->node.search_page != NULL); /* else GCC 14 warns of a null access */
 	const uint64_t bytes = f->unbuilt + f->headroom;
 
-	if (bytes == sup->segments.search_map->reserved_bytes)
+	if (bytes == sup->node.search_page->reserved_bytes)
 		return;
 	struct searchpage *page = region_map(sup->segments.search, 0, SEARCHPAGE_BYTES, true);
 
@@ -378,7 +378,7 @@ static void log_figures(const struct node_memory *m, const char *what)
  * way down only with some distance. */
 static void report(struct supervisor *sup)
 {
-	const struct node_memory *m = &sup->segments.clock_map->memory;
+	const struct node_memory *m = &sup->node.clock_page->memory;
 	enum memory_state state = sup->memory_state;
 
 	if (node_memory_room(m, NODE_FULL_PERCENT) < 0)
@@ -409,7 +409,7 @@ static uint64_t reclaim_steps(const struct supervisor *sup)
 {
 	uint64_t steps = 0;
 
-	for (uint32_t i = 0; i < sup->shards; i++)
+	for (uint32_t i = 0; i < sup->node.shards; i++)
 		steps +=
 			segments_read_word(sup, i, offsetof(struct shardpage, stats.evicted_keys)) +
 			segments_read_word(sup, i, offsetof(struct shardpage, stats.defrag_hits));
@@ -419,7 +419,7 @@ static uint64_t reclaim_steps(const struct supervisor *sup)
 /* Counts measurements, not time, so that a stall of the machine is not taken for failure. */
 static void judge_progress(struct supervisor *sup)
 {
-	struct node_memory *m = &sup->segments.clock_map->memory;
+	struct node_memory *m = &sup->node.clock_page->memory;
 
 	if (node_memory_room(m, NODE_FULL_PERCENT) >= 0) {
 		sup->memory_lowest = sup->memory_stalled = 0;
@@ -476,16 +476,16 @@ static void wake_idle_processes(struct supervisor *sup)
 
 void memory_measure(struct supervisor *sup)
 {
-	struct node_memory *m = &sup->segments.clock_map->memory;
+	struct node_memory *m = &sup->node.clock_page->memory;
 
 	atomic_store(&m->begun, m->sample + 1);
-	const uint64_t limit = cgroup_node_limit(sup->settings.node_memory);
+	const uint64_t limit = cgroup_node_limit(sup->node.settings.node_memory);
 	struct figures f = measure(sup);
 
-	add_charge(sup->segments.search_map, limit, &f);
+	add_charge(sup->node.search_page, limit, &f);
 	publish_transient(sup, &f);
 	publish_reserved(sup, &f);
-	publish(sup->segments.clock_map, &f, sup->shards, limit);
+	publish(sup->node.clock_page, &f, sup->node.shards, limit);
 	judge_progress(sup);
 	report(sup);
 	if (node_memory_room(m, NODE_TIGHT_PERCENT) < 0)
@@ -506,7 +506,7 @@ uint64_t memory_available(void)
 
 uint64_t memory_load_limit(const struct supervisor *sup)
 {
-	uint64_t setting = cgroup_node_limit(sup->settings.node_memory),
+	uint64_t setting = cgroup_node_limit(sup->node.settings.node_memory),
 		 real = machine_memory_bytes();
 
 	return setting == 0 || setting > real ? setting : real;
@@ -514,7 +514,7 @@ uint64_t memory_load_limit(const struct supervisor *sup)
 
 void memory_probe_pages(struct supervisor *sup)
 {
-	bool wanted = sup->settings.huge_pages;
+	bool wanted = sup->node.settings.huge_pages;
 	int64_t bytes = region_probe_page_bytes(wanted);
 
 	if (bytes < 0) {

@@ -15,11 +15,11 @@
 #include "bulkhead/log/names.h"
 #include "bulkhead/log/rule.h"
 #include "bulkhead/store/arena.h"
+#include "bulkhead/supervisor/fdstore.h"
+#include "bulkhead/supervisor/notify.h"
 
 #include "colocation.h"
 #include "supervisor.h"
-#include "systemd/fdstore.h"
-#include "systemd/notify.h"
 
 #define STORE_NAME "node"
 #define SEGMENT_NAME "bulkhead-node"
@@ -158,8 +158,8 @@ static bool is_rule_changed(struct supervisor *sup, char *reason, size_t size)
 		return false;
 	snprintf(reason, size,
 		 "colocate is '%.200s'%s, but the data in memory was created with '%.200s'",
-		 sup->settings.colocate,
-		 cluster_mode(&sup->settings).has_cluster_protocol ? " in cluster mode" : "",
+		 sup->node.settings.colocate,
+		 cluster_mode(&sup->node.settings).has_cluster_protocol ? " in cluster mode" : "",
 		 kept.value);
 	return true;
 }
@@ -234,10 +234,10 @@ static void make_page(struct supervisor *sup)
 	sup->segments.node = fd;
 	map_page(sup);
 	page = sup->segments.node_map;
-	colocate_use(sup->settings.colocate);
+	colocate_use(sup->node.settings.colocate);
 	page->abi = BH_ABI;
 	page->layout_hash = arena_layout_hash();
-	page->shape = shape_of(&sup->settings);
+	page->shape = shape_of(&sup->node.settings);
 	memcpy(page->colocate, colocate_current.text, sizeof(page->colocate));
 	page->magic = NODEPAGE_MAGIC;
 	await_end_of_earlier_node(sup); /* nobody else has it: takes the lock at once */
@@ -273,8 +273,8 @@ static bool take_page(struct supervisor *sup)
 	if (state == NODEPAGE_TORN)
 		log_error("the service manager did not keep all of the previous instance's "
 			  "memory (is FileDescriptorStoreMax large enough?): %s",
-			  sup->settings.appendonly ? "recovering the data from disk"
-						   : "its data is LOST, starting empty");
+			  sup->node.settings.appendonly ? "recovering the data from disk"
+							: "its data is LOST, starting empty");
 	drop_page(sup);
 	return false;
 }
@@ -294,8 +294,8 @@ void nodepage_discard(struct supervisor *sup)
 static void recover_instead(struct supervisor *sup, const char *reason,
 			    void (*open_wal)(struct supervisor *sup))
 {
-	if (page_state(sup) != NODEPAGE_SAVED || !sup->settings.appendonly ||
-	    log_count_shards(sup->dir_fd) == 0)
+	if (page_state(sup) != NODEPAGE_SAVED || !sup->node.settings.appendonly ||
+	    log_count_shards(sup->node.dir_fd) == 0)
 		fatal(EX_CONFIG,
 		      "%s; this can change only after a graceful shutdown with appendonly = yes; "
 		      "undo the change to get the data back",
@@ -346,9 +346,9 @@ static bool is_wal_of_prepared_set(const struct supervisor *sup)
 	const struct nodepage *page = sup->segments.node_map;
 	struct colocate_rule rule;
 
-	return log_count_shards(sup->dir_fd) == (uint32_t)page->prepared &&
+	return log_count_shards(sup->node.dir_fd) == (uint32_t)page->prepared &&
 	       (!get_prepared_rule(page, &rule) ||
-		(wal_use_rule(sup->dir_fd) && strcmp(colocate_current.text, rule.text) == 0));
+		(wal_use_rule(sup->node.dir_fd) && strcmp(colocate_current.text, rule.text) == 0));
 }
 
 /* The previous supervisor died while it committed a reshard. Both sets hold the same data, so the
@@ -359,10 +359,10 @@ static void resolve_reshard(struct supervisor *sup)
 
 	if (page->magic != NODEPAGE_MAGIC || page->abi != BH_ABI || page->prepared == 0)
 		return;
-	if (sup->settings.appendonly && fsync(sup->dir_fd) != 0)
-		fatal(EX_IOERR, "cannot sync the directory %s: %m", sup->dir);
+	if (sup->node.settings.appendonly && fsync(sup->node.dir_fd) != 0)
+		fatal(EX_IOERR, "cannot sync the directory %s: %m", sup->node.dir);
 	nodepage_settle_shards(sup, page->shard_set == page->prepared >> 32 ||
-					    !sup->settings.appendonly ||
+					    !sup->node.settings.appendonly ||
 					    is_wal_of_prepared_set(sup));
 }
 
@@ -377,16 +377,16 @@ bool nodepage_open(struct supervisor *sup, void (*open_wal)(struct supervisor *s
 		return false;
 	}
 	resolve_reshard(sup);
-	wanted = shape_wanted(&sup->settings, &sup->segments.node_map->shape);
+	wanted = shape_wanted(&sup->node.settings, &sup->segments.node_map->shape);
 	if (nodepage_refuses(sup->segments.node_map, &wanted, arena_layout_hash(), reason,
 			     sizeof(reason)) ||
 	    is_rule_changed(sup, reason, sizeof(reason))) {
 		recover_instead(sup, reason, open_wal);
 		return false;
 	}
-	sup->settings.shards = (int)wanted.shards;
-	sup->settings.proxies = (int)wanted.proxies;
-	sup->settings.arena_gib = (int)(wanted.arena_bytes >> 30);
+	sup->node.settings.shards = (int)wanted.shards;
+	sup->node.settings.proxies = (int)wanted.proxies;
+	sup->node.settings.arena_gib = (int)(wanted.arena_bytes >> 30);
 	log_info("taking over the shared memory of the previous instance (%u shards)",
 		 sup->segments.node_map->shape.shards);
 	return true;
@@ -396,14 +396,14 @@ void nodepage_complete(struct supervisor *sup)
 {
 	struct nodepage *page = sup->segments.node_map;
 
-	page->shape.proxies = sup->proxies;
+	page->shape.proxies = sup->node.proxies;
 	/* The count comes last, so that the page is valid if this process is killed in between. */
 	memcpy(page->commands.fingerprint, command_numbers()->fingerprint,
 	       sizeof(page->commands.fingerprint));
 	__atomic_store_n(&page->commands.count, command_numbers()->count, __ATOMIC_RELEASE);
 	if (!nodepage_is_torn(sup))
 		atomic_store_explicit(&page->state, NODEPAGE_WHOLE, memory_order_release);
-	sup->segments.clock_map->is_memory_kept = !nodepage_is_torn(sup) && fdstore_holds_all();
+	sup->node.clock_page->is_memory_kept = !nodepage_is_torn(sup) && fdstore_holds_all();
 }
 
 void nodepage_note_saved(struct supervisor *sup)
@@ -431,9 +431,9 @@ void nodepage_tear(struct supervisor *sup, const char *name, int err)
 	log_warn("the service manager did not store '%s' (%s): a restart of the service will "
 		 "start %s",
 		 name, strerror(-err),
-		 sup->settings.appendonly ? "with a recovery from disk, which takes longer"
-					  : "empty");
+		 sup->node.settings.appendonly ? "with a recovery from disk, which takes longer"
+					       : "empty");
 	atomic_store_explicit(&page->state, NODEPAGE_TORN, memory_order_release);
-	if (sup->segments.clock_map)
-		sup->segments.clock_map->is_memory_kept = false;
+	if (sup->node.clock_page)
+		sup->node.clock_page->is_memory_kept = false;
 }

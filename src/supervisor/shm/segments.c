@@ -26,9 +26,9 @@
 #include "bulkhead/ipc/searchpage.h"
 #include "bulkhead/ipc/shardpage.h"
 #include "bulkhead/mesh/page.h"
+#include "bulkhead/supervisor/fdstore.h"
 
 #include "process/crashes.h"
-#include "systemd/fdstore.h"
 
 enum { NAME_BYTES = SEGMENT_NAME_BYTES };
 #define MEMFD_PREFIX "bulkhead-"
@@ -144,7 +144,7 @@ static void have_crash_log(struct supervisor *sup)
 {
 	int fd, fd_ro;
 
-	must_have(sup, sup->is_adopted, "crashes", 0, 0, CRASHLOG_BYTES, &fd, &fd_ro);
+	must_have(sup, sup->node.is_adopted, "crashes", 0, 0, CRASHLOG_BYTES, &fd, &fd_ro);
 	sup->segments.crashes_map = must_map(fd, CRASHLOG_BYTES, true, "crash list");
 	close(fd_ro);
 }
@@ -153,7 +153,7 @@ static void have_shard(struct supervisor *sup, uint32_t i)
 {
 	struct segments *seg = &sup->segments;
 	struct shard_segments *s = &seg->shard[i];
-	bool is_kept = sup->is_adopted;
+	bool is_kept = sup->node.is_adopted;
 	const uint32_t set = seg->node_map->shard_set;
 
 	must_have(sup, is_kept, "arena", i, set, seg->arena_bytes, &s->arena, &s->arena_ro);
@@ -206,8 +206,8 @@ static void take_back_requests(struct supervisor *sup, uint32_t slot, uint32_t p
 	if (!(fate & NODEPAGE_DEAD)) {
 		if (keeps_link)
 			return;
-		fate = NODEPAGE_DEAD |
-		       atomic_load_explicit(&p->page_map->intent, memory_order_acquire);
+		fate = NODEPAGE_DEAD | atomic_load_explicit(&sup->node.proxy_page[slot]->intent,
+							    memory_order_acquire);
 		if (fate != NODEPAGE_DEAD)
 			log_warn("proxy %u of the previous instance died while publishing "
 				 "ticket %llu: that cross-shard transaction is aborted",
@@ -225,12 +225,12 @@ static int hangup_sets[BH_PROXIES_MAX]; /* ipc/consumers.h */
 static void have_proxy(struct supervisor *sup, uint32_t i, bool keeps_link)
 {
 	struct proxy_segments *p = &sup->segments.proxy[i];
-	bool is_kept = sup->is_adopted && i < sup->segments.node_map->shape.proxies;
+	bool is_kept = sup->node.is_adopted && i < sup->segments.node_map->shape.proxies;
 
 	must_have(sup, is_kept, "proxypage", i, 0, PROXYPAGE_BYTES, &p->page, &p->page_ro);
 	if (!is_kept)
 		write_proxypage_header(p->page, i);
-	p->page_map = must_map(p->page_ro, PROXYPAGE_BYTES, false, "ticket page");
+	sup->node.proxy_page[i] = must_map(p->page_ro, PROXYPAGE_BYTES, false, "ticket page");
 	p->bell = must_create_bell();
 	hangup_sets[i] = epoll_create1(EPOLL_CLOEXEC);
 	if (hangup_sets[i] < 0)
@@ -253,7 +253,7 @@ static void create_gossip_segments(struct supervisor *sup)
 					   &sup->gossip.crashpage_fd, &ro);
 	if (err != 0)
 		fatal(EX_OSERR, "cannot create the shared segments of gossip: %s", strerror(-err));
-	seg->gossip_map = must_map(seg->gossip_ro, GOSSIPPAGE_BYTES, false, "gossip page");
+	sup->node.gossip_page = must_map(seg->gossip_ro, GOSSIPPAGE_BYTES, false, "gossip page");
 	seg->gossip_bell = must_create_bell();
 	sup->gossip.crashpage = must_map(ro, CRASHPAGE_BYTES, false, "crash page");
 	close(ro);
@@ -272,14 +272,14 @@ static void create_search_segments(struct supervisor *sup)
 					   &sup->search.crashpage_fd, &ro);
 	if (err != 0)
 		fatal(EX_OSERR, "cannot create the shared segments of search: %s", strerror(-err));
-	seg->search_map = must_map(seg->search_ro, SEARCHPAGE_BYTES, false, "search page");
+	sup->node.search_page = must_map(seg->search_ro, SEARCHPAGE_BYTES, false, "search page");
 	sup->search.crashpage = must_map(ro, CRASHPAGE_BYTES, false, "crash page");
 	close(ro);
 }
 
 void segments_open(struct supervisor *sup, bool (*keeps_link)(const struct slot *proxy))
 {
-	const struct settings *s = &sup->settings;
+	const struct settings *s = &sup->node.settings;
 	struct segments *seg = &sup->segments;
 
 	seg->arena_bytes = (uint64_t)s->arena_gib << 30;
@@ -287,15 +287,15 @@ void segments_open(struct supervisor *sup, bool (*keeps_link)(const struct slot 
 	seg->replies_bytes = reply_segment_bytes(reply_ring_bytes_for((uint32_t)s->ring_bytes));
 	seg->requests_bytes =
 		request_segment_bytes(BH_SHARDS_MAX, (uint32_t)s->ring_bytes, s->slab_bytes);
-	must_have(sup, sup->is_adopted, "clock", 0, 0, CLOCKPAGE_BYTES, &seg->clock,
+	must_have(sup, sup->node.is_adopted, "clock", 0, 0, CLOCKPAGE_BYTES, &seg->clock,
 		  &seg->clock_ro);
-	seg->clock_map = must_map(seg->clock, CLOCKPAGE_BYTES, true, "clock page");
+	sup->node.clock_page = must_map(seg->clock, CLOCKPAGE_BYTES, true, "clock page");
 	have_crash_log(sup);
-	for (uint32_t i = 0; i < sup->shards; i++)
+	for (uint32_t i = 0; i < sup->node.shards; i++)
 		have_shard(sup, i);
-	for (uint32_t i = 0; i < sup->proxies; i++)
+	for (uint32_t i = 0; i < sup->node.proxies; i++)
 		have_proxy(sup, i, keeps_link(&sup->proxy[i]));
-	if (sup->has_gossip)
+	if (sup->node.has_gossip)
 		create_gossip_segments(sup);
 	create_search_segments(sup);
 }
@@ -350,7 +350,7 @@ static void send_proxypages(struct slot *to)
 {
 	struct supervisor *sup = to->sup;
 
-	for (uint32_t i = 0; i < sup->proxies; i++) {
+	for (uint32_t i = 0; i < sup->node.proxies; i++) {
 		const struct proxy_segments *p = &sup->segments.proxy[i];
 		bool is_own = to->role == ROLE_PROXY && to->index == i;
 
@@ -372,7 +372,7 @@ void segments_send_worker(struct slot *worker)
 		      s->page);
 	segments_send(&worker->channel, SEGMENT_REPLIES, worker->index, seg->replies_bytes, true,
 		      s->replies);
-	for (uint32_t i = 0; i < sup->shards; i++) {
+	for (uint32_t i = 0; i < sup->node.shards; i++) {
 		send_bell(worker, ROLE_WORKER, i, seg->shard[i].bell);
 		if (i == worker->index)
 			continue;
@@ -383,10 +383,10 @@ void segments_send_worker(struct slot *worker)
 			      seg->shard[i].page_ro);
 	}
 	send_proxypages(worker);
-	if (sup->has_gossip)
+	if (sup->node.has_gossip)
 		segments_send(&worker->channel, SEGMENT_GOSSIPPAGE, 0, GOSSIPPAGE_BYTES, false,
 			      seg->gossip_ro);
-	for (uint32_t i = 0; i < sup->proxies; i++) {
+	for (uint32_t i = 0; i < sup->node.proxies; i++) {
 		const struct proxy_segments *p = &seg->proxy[i];
 
 		send_bell(worker, ROLE_PROXY, i, p->bell);
@@ -405,12 +405,12 @@ void segments_send_agent(const struct supervisor *sup, struct channel *to)
 	const struct segments *seg = &sup->segments;
 
 	segments_send(to, SEGMENT_CLOCK, 0, CLOCKPAGE_BYTES, false, seg->clock_ro);
-	for (uint32_t i = 0; i < sup->shards; i++) {
+	for (uint32_t i = 0; i < sup->node.shards; i++) {
 		segments_send(to, SEGMENT_SHARDPAGE, i, seg->page_bytes, true, seg->shard[i].page);
 		segments_send(to, SEGMENT_REPLIES, i, seg->replies_bytes, false,
 			      seg->shard[i].replies_ro);
 	}
-	for (uint32_t i = 0; i < sup->proxies; i++) {
+	for (uint32_t i = 0; i < sup->node.proxies; i++) {
 		for (uint32_t g = 0; g < BH_RING_GENERATIONS; g++) {
 			if (seg->proxy[i].requests[g].generation != 0)
 				send_requests(to, i, &seg->proxy[i].requests[g], false);
@@ -423,7 +423,7 @@ void segments_send_shards(struct slot *proxy)
 	struct supervisor *sup = proxy->sup;
 	const struct segments *seg = &sup->segments;
 
-	for (uint32_t i = 0; i < sup->shards; i++) {
+	for (uint32_t i = 0; i < sup->node.shards; i++) {
 		const struct shard_segments *s = &seg->shard[i];
 
 		segments_send(&proxy->channel, SEGMENT_ARENA, i, seg->arena_bytes, false,
@@ -446,7 +446,7 @@ void segments_send_proxy(struct slot *proxy)
 	send_common(proxy);
 	segments_send_shards(proxy);
 	send_proxypages(proxy);
-	if (sup->has_gossip) {
+	if (sup->node.has_gossip) {
 		segments_send(&proxy->channel, SEGMENT_GOSSIPPAGE, 0, GOSSIPPAGE_BYTES, false,
 			      seg->gossip_ro);
 		send_bell(proxy, ROLE_GOSSIP, 0, seg->gossip_bell);
@@ -471,12 +471,12 @@ void segments_send_gossip(struct slot *gossip)
 
 	send_common(gossip);
 	segments_send(to, SEGMENT_GOSSIPPAGE, 0, GOSSIPPAGE_BYTES, true, seg->gossip);
-	for (uint32_t i = 0; i < sup->shards; i++)
+	for (uint32_t i = 0; i < sup->node.shards; i++)
 		segments_send(to, SEGMENT_SHARDPAGE, i, seg->page_bytes, false,
 			      seg->shard[i].page_ro);
 	send_proxypages(gossip);
 	send_bell(gossip, ROLE_GOSSIP, 0, seg->gossip_bell);
-	for (uint32_t i = 0; i < sup->proxies; i++)
+	for (uint32_t i = 0; i < sup->node.proxies; i++)
 		send_bell(gossip, ROLE_PROXY, i, seg->proxy[i].bell);
 	for (uint32_t i = 0; i < sup->peer_listeners; i++) {
 		struct control_bell msg = { .role = ROLE_GOSSIP, .index = i };
@@ -493,7 +493,7 @@ void segments_send_search(struct slot *search)
 	send_common(search);
 	send_proxypages(search);
 	segments_send(to, SEGMENT_SEARCHPAGE, 0, SEARCHPAGE_BYTES, true, seg->search);
-	for (uint32_t i = 0; i < search->sup->shards; i++) {
+	for (uint32_t i = 0; i < search->sup->node.shards; i++) {
 		segments_send(to, SEGMENT_ARENA, i, seg->arena_bytes, false,
 			      seg->shard[i].arena_ro);
 		segments_send(to, SEGMENT_SHARDPAGE, i, seg->page_bytes, false,
@@ -569,7 +569,7 @@ int segments_add_requests(struct slot *proxy)
 	*req = (struct request_generation){
 		.generation = proxy->generation, .fd = fd, .fd_ro = fd_ro, .bytes = bytes
 	};
-	for (uint32_t i = 0; i < sup->shards; i++) {
+	for (uint32_t i = 0; i < sup->node.shards; i++) {
 		if (sup->worker[i].is_granted)
 			send_requests(&sup->worker[i].channel, proxy->index, req, false);
 	}
@@ -612,4 +612,24 @@ uint64_t segments_read_word(const struct supervisor *sup, uint32_t shard, off_t 
 			       sizeof(word)
 		       ? word
 		       : 0;
+}
+
+static struct shardpage *shard_pages[BH_SHARDS_MAX];
+
+const struct shardpage *node_shard_page(const struct node *node, uint32_t shard)
+{
+	static struct shardpage empty;
+
+	if (!shard_pages[shard])
+		shard_pages[shard] = region_map(supervisor_of(node)->segments.shard[shard].page_ro,
+						0, SHARDPAGE_UNDO_OFFSET, false);
+	return shard_pages[shard] ? shard_pages[shard] : &empty;
+}
+
+void segments_unmap_shard_pages(void)
+{
+	for (uint32_t i = 0; i < BH_SHARDS_MAX; i++) {
+		region_unmap(shard_pages[i], SHARDPAGE_UNDO_OFFSET);
+		shard_pages[i] = NULL;
+	}
 }

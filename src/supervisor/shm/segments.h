@@ -6,7 +6,7 @@
 #include "supervisor.h"
 
 /* Creates everything that lives as long as the node, or takes it over from an earlier one
- * (sup->is_adopted). Fatal when the machine refuses, or what came back is not what it should be.
+ * (sup->node.is_adopted). Fatal when the machine refuses, or what came back is not what it should be.
  * Once, at start, after nodepage_open(). `keeps_link` says whether a proxy's request segment
  * stays in use. */
 void segments_open(struct supervisor *sup, bool (*keeps_link)(const struct slot *proxy));
@@ -56,5 +56,8 @@ void segments_drop_requests(struct supervisor *sup, uint32_t slot, struct reques
 
 /* A counter in a shard's page, which its worker may be changing; 0 if it cannot be read. */
 uint64_t segments_read_word(const struct supervisor *sup, uint32_t shard, off_t offset);
+
+/* Forgets what node_shard_page() has mapped, when a reshard replaces the shards. */
+void segments_unmap_shard_pages(void);
 
 #endif

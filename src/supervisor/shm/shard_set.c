@@ -10,9 +10,9 @@
 
 #include "bulkhead/ipc/doorbell.h"
 #include "bulkhead/ipc/region.h"
+#include "bulkhead/supervisor/fdstore.h"
 
 #include "shm/segments.h"
-#include "systemd/fdstore.h"
 
 enum kind { ARENA, PAGE, REPLIES, CRASHPAGE, KINDS };
 enum { EMPTY_STEP_BYTES = 32 << 20 };
@@ -104,7 +104,7 @@ uint64_t shard_set_bytes(const struct shard_set *set)
 
 void shard_set_exchange(struct supervisor *sup, struct shard_set *set)
 {
-	const uint32_t old_count = sup->shards;
+	const uint32_t old_count = sup->node.shards;
 
 	for (uint32_t i = 0; i < MAX(old_count, set->count); i++) {
 		const struct spare_shard next = i < set->count ? set->shard[i] : no_shard;
@@ -116,7 +116,7 @@ void shard_set_exchange(struct supervisor *sup, struct shard_set *set)
 		worker->crashpage_fd = next.crashpage_fd;
 		worker->crashpage = next.crashpage;
 	}
-	sup->shards = set->count;
+	sup->node.shards = set->count;
 	set->count = old_count;
 	set->number = sup->segments.node_map->shard_set;
 	set->stored = old_count * KINDS;

@@ -29,7 +29,7 @@ int shard_set_store(const struct supervisor *sup, struct shard_set *set);
 /* Returns the bytes of memory that the set takes. */
 uint64_t shard_set_bytes(const struct shard_set *set);
 
-/* Exchanges the set with the node's shards, which have no workers, and sets sup->shards. Call it
+/* Exchanges the set with the node's shards, which have no workers, and sets sup->node.shards. Call it
  * before the node page names the new set. */
 void shard_set_exchange(struct supervisor *sup, struct shard_set *set);
 

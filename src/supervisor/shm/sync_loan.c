@@ -28,7 +28,7 @@ static bool is_syncing(const struct gossippage *page)
 
 static bool is_gated(const struct supervisor *sup)
 {
-	for (uint32_t i = 0; i < sup->shards; i++) {
+	for (uint32_t i = 0; i < sup->node.shards; i++) {
 		if (segments_read_word(sup, i, offsetof(struct shardpage, gate.is_closed)) &
 		    GATE_MERGING)
 			return true;
@@ -43,14 +43,14 @@ uint64_t sync_loan_measure(struct supervisor *sup)
 	struct slot *slot;
 	uint64_t bytes = 0;
 
-	if (!sup->has_gossip)
+	if (!sup->node.has_gossip)
 		return 0;
 	slots_each(slot, i, sup)
 	{
 		if (slot->pid > 0 && (slot->role == ROLE_WORKER || slot->role == ROLE_GOSSIP))
 			bytes += slot->measured.private_bytes;
 	}
-	if (is_syncing(sup->segments.gossip_map) || is_gated(sup))
+	if (is_syncing(sup->node.gossip_page) || is_gated(sup))
 		samples_left = REPAYMENT_SAMPLES;
 	if (samples_left == 0) {
 		usual_bytes = transient_add(&history, bytes, false);

@@ -1,4 +1,5 @@
-#include "systemd/fdstore.h"
+
+#include "bulkhead/supervisor/fdstore.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -13,9 +14,8 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/num.h"
-
-#include "systemd/notify.h"
-#include "upgrade/inherit.h"
+#include "bulkhead/supervisor/inherit.h"
+#include "bulkhead/supervisor/notify.h"
 
 enum {
 	LISTEN_FDS_START = 3, /* sd_listen_fds(3) */

@@ -5,8 +5,7 @@
 
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
-
-#include "systemd/notify.h"
+#include "bulkhead/supervisor/notify.h"
 
 static void exit_for_retry(const char *text)
 {

@@ -1,6 +1,7 @@
 /* This does not use libsystemd, whose sd_notify() sends on a blocking socket without a timeout. The
  * supervisor would stop supervising for as long as systemd's queue is full. */
-#include "systemd/notify.h"
+
+#include "bulkhead/supervisor/notify.h"
 
 #include <errno.h>
 #include <stdarg.h>

@@ -8,8 +8,7 @@
 
 #include "bulkhead/base/log.h"
 #include "bulkhead/ipc/service.h"
-
-#include "systemd/notify.h"
+#include "bulkhead/supervisor/notify.h"
 
 const char *unit_write_hint(int error)
 {
@@ -35,8 +34,9 @@ void unit_link_dir(const struct supervisor *sup)
 	if (fd < 0)
 		return;
 	(void)unlinkat(fd, SERVICE_DIR_LINK, 0);
-	if (!is_same_file(fd, sup->dir_fd) && symlinkat(sup->dir, fd, SERVICE_DIR_LINK) != 0)
+	if (!is_same_file(fd, sup->node.dir_fd) &&
+	    symlinkat(sup->node.dir, fd, SERVICE_DIR_LINK) != 0)
 		log_warn("cannot create %s/" SERVICE_DIR_LINK ": %m; bulkheadctl needs --dir %s",
-			 state, sup->dir);
+			 state, sup->node.dir);
 	close(fd);
 }

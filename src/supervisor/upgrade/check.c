@@ -18,10 +18,10 @@
 #include "bulkhead/ipc/version.h"
 #include "bulkhead/store/arena.h"
 
-#include "config/resolve.h"
 #include "listeners.h"
 #include "process/probe.h"
 #include "process/spawn.h"
+#include "resolve.h"
 #include "superseded.h"
 
 #define KEEPS_RULE "keeps colocate\n" /* release 0.4.0 requires it in the report */
@@ -65,31 +65,31 @@ void upgrade_check_finish(struct supervisor *sup)
 					       "bulkhead-monitor" };
 	char value[SETTINGS_VALUE_MAX];
 
-	sup->loop = ev_loop_new(EVFLAG_AUTO | EVFLAG_NOENV);
-	if (!sup->loop)
+	sup->node.loop = ev_loop_new(EVFLAG_AUTO | EVFLAG_NOENV);
+	if (!sup->node.loop)
 		fatal(EX_OSERR, "libev finds no usable backend");
-	require_creatable(&sup->settings, "logfile", sup->settings.logfile);
-	require_creatable(&sup->settings, "pidfile", sup->settings.pidfile);
+	require_creatable(&sup->node.settings, "logfile", sup->node.settings.logfile);
+	require_creatable(&sup->node.settings, "pidfile", sup->node.settings.pidfile);
 	spawn_locate(sup);
 	for (size_t i = 0; i < sizeof(helpers) / sizeof(helpers[0]); i++)
 		programs_require(helpers[i]);
 	probe_role(sup, ROLE_WORKER, on_probed, 0);
 	probe_role(sup, ROLE_PROXY, on_probed, 0);
-	if (cluster_mode(&sup->settings).is_member)
+	if (cluster_mode(&sup->node.settings).is_member)
 		probe_role(sup, ROLE_GOSSIP, on_probed, 0);
 	if (SEARCH_IS_BUILT)
 		probe_role(sup, ROLE_SEARCH, on_probed, 0);
-	ev_run(sup->loop, 0);
+	ev_run(sup->node.loop, 0);
 	for (enum settings_id id = 0; id < SETTINGS_COUNT; id++) {
 		/* This value keeps what the running node has, which that node need not know. */
-		if (id == SETTING_ID_replicate_users && sup->settings.is_auto[id])
+		if (id == SETTING_ID_replicate_users && sup->node.settings.is_auto[id])
 			continue;
 		if (is_reported(id))
 			printf("setting %s %s\n", settings_name(id),
-			       config_value(&sup->settings, id, value));
+			       config_value(&sup->node.settings, id, value));
 	}
 	printf("format %d\n" KEEPS_RULE, DATA_FORMAT);
-	listeners_try(&sup->settings);
+	listeners_try(&sup->node.settings);
 	command_numbers_print();
 	exit(0);
 }
@@ -122,7 +122,7 @@ static void compare(const struct supervisor *sup, const char *name, const char *
 		return;
 	if (superseded_has(id, value))
 		return;
-	settings_get(&sup->settings, id, running);
+	settings_get(&sup->node.settings, id, running);
 	if (strcmp(value, running) != 0 &&
 	    strcmp(value, config_value(&sup->given_settings, id, given)) != 0)
 		buf_printf(errors, "%s would change from '%s' to '%s'\n", name, running, value);

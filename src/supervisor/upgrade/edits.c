@@ -5,11 +5,11 @@
 #include <string.h>
 
 #include "admin/audit_log.h"
-#include "config/config_files.h"
-#include "config/config_report.h"
-#include "config/replicated_users.h"
-#include "config/resolve.h"
-#include "config/users.h"
+#include "config_files.h"
+#include "config_report.h"
+#include "replicated_users.h"
+#include "resolve.h"
+#include "users.h"
 
 /* As the last check has read them. They may be valid only for the successor, and so unknown. */
 static struct {
@@ -53,7 +53,7 @@ static bool foresee(const struct supervisor *sup, struct config_outcome *ret)
 {
 	const struct config_inputs in = { .event = CONFIG_START,
 					  .base = { &sup->given_settings, &sup->given_users },
-					  .running = { &sup->settings, &sup->users },
+					  .running = { &sup->node.settings, &sup->node.users },
 					  .files = { &files.settings, &files.users },
 					  .history = replicated_users_history(sup) };
 
@@ -74,7 +74,7 @@ void edits_audit(const struct supervisor *sup)
 {
 	struct config_outcome out;
 
-	if (!sup->settings.audit_log[0])
+	if (!sup->node.settings.audit_log[0])
 		return;
 	/* In this order, an edit that removes audit-log is recorded too. */
 	if (foresee(sup, &out))

@@ -1,4 +1,5 @@
-#include "upgrade/inherit.h"
+
+#include "bulkhead/supervisor/inherit.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -39,33 +39,33 @@
 #include "bulkhead/ipc/shardpage.h"
 #include "bulkhead/ipc/version.h"
 #include "bulkhead/store/arena.h"
+#include "bulkhead/supervisor/disk.h"
+#include "bulkhead/supervisor/fdstore.h"
+#include "bulkhead/supervisor/inherit.h"
+#include "bulkhead/supervisor/notify.h"
 
 #include "admin/admin.h"
 #include "admin/audit_log.h"
+#include "archiver.h"
+#include "cluster/member_file.h"
+#include "cluster/rollback_file.h"
 #include "colocation.h"
-#include "config/overrides.h"
-#include "config/users_wait.h"
-#include "disk/disk.h"
+#include "escrow.h"
+#include "follower.h"
 #include "gossip/gossip.h"
-#include "gossip/member_file.h"
-#include "gossip/rollback_file.h"
-#include "jobs/archiver.h"
-#include "jobs/escrow.h"
-#include "jobs/follower.h"
-#include "jobs/snapshots.h"
 #include "listeners.h"
 #include "operations/operations.h"
+#include "overrides.h"
 #include "process/early_exit.h"
 #include "process/handover.h"
 #include "process/probe.h"
 #include "process/roles.h"
 #include "process/shutdown.h"
 #include "process/spawn.h"
-#include "systemd/fdstore.h"
-#include "systemd/notify.h"
+#include "snapshots.h"
 #include "upgrade/check.h"
 #include "upgrade/edits.h"
-#include "upgrade/inherit.h"
+#include "users_wait.h"
 #include "wal/logswitch.h"
 #include "wal/restore.h"
 
@@ -178,12 +178,12 @@ void upgrade_complete(struct supervisor *sup, bool is_degraded)
 	char text[256];
 
 	snprintf(text, sizeof(text), "upgraded to %s, abi %u: data %s%s", PACKAGE_VERSION, BH_ABI,
-		 sup->is_adopted ? "kept in memory" : "recovered from disk",
+		 sup->node.is_adopted ? "kept in memory" : "recovered from disk",
 		 is_degraded ? "; some shards are down, see bulkheadctl health" : "");
 	if (restore_kept_dir())
 		snprintf(text, sizeof(text),
 			 "node %d runs with the restored data; its previous files are in %s",
-			 sup->settings.node_id, restore_kept_dir());
+			 sup->node.settings.node_id, restore_kept_dir());
 	answer_operator(is_degraded, text);
 	mask_sigterm(SIG_UNBLOCK);
 }
@@ -291,7 +291,8 @@ void upgrade_retry_on_failure(void)
 /* After the roles have stopped, so that the disk delays no client. */
 static void confirm_restore(const struct supervisor *sup)
 {
-	const int err = sup->upgrade.kind == OPERATION_RESTORE ? restore_confirm(sup->dir_fd) : 0;
+	const int err =
+		sup->upgrade.kind == OPERATION_RESTORE ? restore_confirm(sup->node.dir_fd) : 0;
 	char text[256];
 
 	if (err == 0)
@@ -304,10 +305,10 @@ static void confirm_restore(const struct supervisor *sup)
 
 void upgrade_exec(struct supervisor *sup)
 {
-	struct admin_client *client = admin_find(sup, sup->upgrade.client);
+	struct admin_client *client = admin_find(sup->upgrade.client);
 	char text[PROGRAM_PATH_MAX + 128];
 
-	if (!sup->upgrade.is_stopping || sup->is_now)
+	if (!sup->upgrade.is_stopping || sup->node.is_now)
 		return;
 	if (sup->upgrade.kind != OPERATION_UPGRADE)
 		(void)archiver_close(sup);
@@ -319,11 +320,11 @@ void upgrade_exec(struct supervisor *sup)
 	}
 	if (escrow_is_all_durable(sup))
 		nodepage_note_saved(sup);
-	sup->segments.clock_map->start.next_catch_up =
+	sup->node.clock_page->start.next_catch_up =
 		sup->upgrade.kind == OPERATION_NODE_RESTART || users_wait_holds_logins(sup)
 			? MESH_SYNCING
 			: gossip_catch_up(sup);
-	for (uint32_t i = 0; i < sup->proxies && client; i++)
+	for (uint32_t i = 0; i < sup->node.proxies && client; i++)
 		(void)handover_report_dropped(&sup->proxy[i], client);
 	if (client) {
 		origin.operator_fd = client->fd;
@@ -346,7 +347,7 @@ static bool is_wal_complete(const struct supervisor *sup)
 {
 	bool is_complete = logswitch_has_all(sup);
 
-	for (uint32_t i = 0; i < sup->shards && is_complete; i++) {
+	for (uint32_t i = 0; i < sup->node.shards && is_complete; i++) {
 		struct shardpage *page =
 			region_map(sup->segments.shard[i].page_ro, 0, SHARDPAGE_UNDO_OFFSET, false);
 
@@ -492,7 +493,7 @@ static bool accept_report(struct admin_client *client, const char *report)
 static void on_checked(struct supervisor *sup, uint64_t client_id, const char *error,
 		       const char *report)
 {
-	struct admin_client *client = operation_find_checking(sup, client_id);
+	struct admin_client *client = operation_find_checking(client_id);
 
 	/* The checks store their result, which must not change while the roles stop. */
 	if (!client || sup->upgrade.is_stopping)
@@ -518,9 +519,9 @@ static int try_disk(struct disk_job *job)
 	const struct supervisor *sup = ((struct disk_check *)job)->sup;
 	struct stat ours, named;
 
-	if ((fsync(sup->dir_fd) != 0 && errno == EIO) || fstat(sup->dir_fd, &ours) != 0)
+	if ((fsync(sup->node.dir_fd) != 0 && errno == EIO) || fstat(sup->node.dir_fd, &ours) != 0)
 		return DISK_FAILS;
-	if (stat(sup->dir, &named) != 0 || named.st_dev != ours.st_dev ||
+	if (stat(sup->node.dir, &named) != 0 || named.st_dev != ours.st_dev ||
 	    named.st_ino != ours.st_ino)
 		return DIR_IS_GONE;
 	if (!origin.directory || access(origin.directory, X_OK) != 0)
@@ -530,7 +531,7 @@ static int try_disk(struct disk_job *job)
 
 static void refuse_check(struct disk_check *check, int code, const char *why)
 {
-	struct admin_client *client = operation_find_checking(check->sup, check->client);
+	struct admin_client *client = operation_find_checking(check->client);
 
 	check->client = 0;
 	if (client)
@@ -567,7 +568,7 @@ static void on_disk_tried(struct disk_job *job, int result)
 	else if (check->client != 0 && result == DIR_IS_GONE)
 		refuse_check(check, 1, "the data directory was moved or removed");
 	else if (check->client != 0 && result == ORIGIN_IS_GONE &&
-		 check->sup->settings.dir[0] != '/')
+		 check->sup->node.settings.dir[0] != '/')
 		refuse_check(check, 1, "dir is relative to a directory that no longer exists");
 	else if (check->client != 0)
 		edits_read(check->sup, check_programs, check->client);
@@ -602,9 +603,9 @@ static void stop_roles(struct supervisor *sup, enum operation kind, uint64_t cli
 	const bool keeps_memory = kind == OPERATION_UPGRADE && sup->upgrade.keeps_memory;
 
 	sup->upgrade = (struct upgrade_state){ true, kind, keeps_memory, client };
-	for (uint32_t i = 0; i < sup->proxies && keeps_memory; i++)
-		handover_ask(&sup->proxy[i], (uint32_t)sup->settings.shutdown_deadline_ms);
-	sup->node_hooks->stop(sup);
+	for (uint32_t i = 0; i < sup->node.proxies && keeps_memory; i++)
+		handover_ask(&sup->proxy[i], (uint32_t)sup->node.settings.shutdown_deadline_ms);
+	sup->node.hooks->stop(&sup->node);
 }
 
 static void run_upgrade(struct admin_client *client)
@@ -673,7 +674,7 @@ static bool may_restart_for_rule(struct supervisor *sup)
 		return false;
 	if (now_ms < rule_check.permitted_until_ms)
 		return true;
-	if (admin_find(sup, rule_check.client) ||
+	if (admin_find(rule_check.client) ||
 	    (rule_check.client != 0 && now_ms < rule_check.begun_ms + RULE_CHECK_RETRY_MS))
 		return false;
 	struct admin_client *client = admin_add_own(sup);
@@ -719,7 +720,7 @@ void upgrade_adopt_local_users(struct supervisor *sup)
 {
 	if (!member_file_is_saved() || !may_restart_for_rule(sup))
 		return;
-	if (unlinkat(sup->dir_fd, USERS_FILE_NAME, 0) != 0)
+	if (unlinkat(sup->node.dir_fd, USERS_FILE_NAME, 0) != 0)
 		return;
 	log_info("the cluster does not replicate its users: restarting with replicate-users = no");
 	stop_roles(sup, OPERATION_RULE_CHANGE, 0);
@@ -727,7 +728,7 @@ void upgrade_adopt_local_users(struct supervisor *sup)
 
 void upgrade_tell_workers(struct supervisor *sup)
 {
-	for (uint32_t i = 0; i < sup->shards && upgrade_keeps_memory(&sup->upgrade); i++) {
+	for (uint32_t i = 0; i < sup->node.shards && upgrade_keeps_memory(&sup->upgrade); i++) {
 		if (sup->worker[i].policy.state == SLOT_UP)
 			channel_send(&sup->worker[i].channel, CONTROL_UPGRADING, NULL, 0, -1);
 	}

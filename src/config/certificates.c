@@ -1,0 +1,379 @@
+/* The supervisor copies the TLS files into a bundle but does not link OpenSSL, so a short-lived
+ * `bulkhead-proxy --check-tls` parses each new bundle first (ADR 32). Roles only receive bundles
+ * that have passed. A restarted role gets the bundle in use, whatever is on the disk by then.
+ */
+#include "certificates.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "bulkhead/base/cluster_mode.h"
+#include "bulkhead/base/log.h"
+#include "bulkhead/base/mem.h"
+#include "bulkhead/base/panic.h"
+#include "bulkhead/supervisor/disk.h"
+#include "bulkhead/supervisor/fdstore.h"
+#include "bulkhead/supervisor/inherit.h"
+
+#include "cluster/cluster_secret.h"
+#include "process/roles.h"
+#include "process/spawn.h"
+
+#define INHERITED_NAME "certificates"
+
+enum { CHECK_TIMEOUT_MS = 10000 };
+
+static int current = -1, staged = -1;
+static int current_secret = -1, staged_secret = -1; /* cluster_secret.h */
+static int checker; /* pinned: an upgrade on the disk must not change the bundle's reader */
+
+static bool is_used_by(enum role role, const struct settings *s)
+{
+	if (role == ROLE_GOSSIP)
+		return cluster_mode(s).is_member && !cluster_secret_is_used(s);
+	return role == ROLE_PROXY && s->tls_port != 0;
+}
+
+static bool is_used(const struct settings *s)
+{
+	return is_used_by(ROLE_PROXY, s) || is_used_by(ROLE_GOSSIP, s) || s->tls_cluster ||
+	       s->tls_replication;
+}
+
+static const char *missing_setting(const struct settings *s)
+{
+	bool has_ca = s->tls_ca_cert_file[0] || s->tls_ca_cert_dir[0];
+
+	if (is_used_by(ROLE_GOSSIP, s) && (!s->tls_cert_file[0] || !has_ca))
+		return "a node with a node-id must authenticate its peers: set cluster-secret, "
+		       "cluster-secret-file, or certificates (tls-cert-file, tls-key-file, "
+		       "tls-ca-cert-file and tls-peer-names)";
+	if (is_used_by(ROLE_GOSSIP, s) && !s->tls_peer_names[strspn(s->tls_peer_names, " \t")])
+		return "any certificate of the CA, also an application's, could join the cluster: "
+		       "set tls-peer-names to the names in the members' certificates, or set "
+		       "cluster-secret-file on all members";
+	if (!s->tls_cert_file[0] || !s->tls_key_file[0])
+		return "tls-cert-file and tls-key-file are required";
+	if (!s->tls_client_cert_file[0] != !s->tls_client_key_file[0])
+		return "tls-client-cert-file and tls-client-key-file must be set together";
+	if (has_ca)
+		return NULL;
+	if (s->tls_cluster)
+		return "tls-cluster requires tls-ca-cert-file or tls-ca-cert-dir";
+	if (s->tls_replication)
+		return "tls-replication requires tls-ca-cert-file or tls-ca-cert-dir";
+	if (s->tls_auth_clients != TLS_AUTH_CLIENTS_NO)
+		return "tls-ca-cert-file or tls-ca-cert-dir is required "
+		       "unless tls-auth-clients is no";
+	return NULL;
+}
+
+#define COPY(to, from) \
+	do { \
+		_Static_assert(sizeof(to) == sizeof(from), "same limit as the setting"); \
+		snprintf(to, sizeof(to), "%s", from); \
+	} while (0)
+
+static void fill_options(const struct settings *s, struct credentials_options *options)
+{
+	*options = (struct credentials_options){
+		.asks_for_client_cert = s->tls_auth_clients != TLS_AUTH_CLIENTS_NO,
+		.requires_client_cert = s->tls_auth_clients == TLS_AUTH_CLIENTS_YES,
+		.prefers_server_ciphers = s->tls_prefer_server_ciphers,
+		.resumes_sessions = s->tls_session_caching,
+		.session_cache_size = s->tls_session_cache_size,
+		.session_timeout_s = s->tls_session_cache_timeout,
+	};
+	COPY(options->key_passphrase, s->tls_key_file_pass);
+	COPY(options->client_key_passphrase, s->tls_client_key_file_pass);
+	COPY(options->peer_names, s->tls_peer_names);
+	COPY(options->protocols, s->tls_protocols);
+	COPY(options->ciphers, s->tls_ciphers);
+	COPY(options->ciphersuites, s->tls_ciphersuites);
+}
+
+/* Relative paths are in `dir`. Returns the bundle or -1. */
+static int read_files(const struct settings *s, const char *dir, char *error)
+{
+	const char *paths[CREDENTIAL__COUNT] = {
+		[CREDENTIAL_CERT] = s->tls_cert_file,
+		[CREDENTIAL_KEY] = s->tls_key_file,
+		[CREDENTIAL_CLIENT_CERT] = s->tls_client_cert_file,
+		[CREDENTIAL_CLIENT_KEY] = s->tls_client_key_file,
+		[CREDENTIAL_CA] = s->tls_ca_cert_file,
+		[CREDENTIAL_CA_DIR] = s->tls_ca_cert_dir,
+		[CREDENTIAL_DH_PARAMS] = s->tls_dh_params_file,
+	};
+	char joined[CREDENTIAL__COUNT][2 * PATH_MAX];
+	const char *missing = missing_setting(s);
+	struct credentials_options options;
+	int bundle;
+
+	if (missing) {
+		snprintf(error, CREDENTIALS_ERROR_MAX, "%s", missing);
+		return -1;
+	}
+	for (int kind = 0; kind < CREDENTIAL__COUNT; kind++) {
+		if (paths[kind][0] == '\0' || paths[kind][0] == '/')
+			continue;
+		snprintf(joined[kind], sizeof(joined[kind]), "%s/%s", dir, paths[kind]);
+		paths[kind] = joined[kind];
+	}
+	fill_options(s, &options);
+	bundle = credentials_bundle(paths, &options, error);
+	explicit_bzero(&options, sizeof(options));
+	return bundle;
+}
+
+/* A running `bulkhead-proxy --check-tls`. */
+struct check {
+	struct child child;
+	int output;
+};
+
+/* Returns false with the cause in `error`. */
+static bool start_check(const struct supervisor *sup, int bundle, struct check *c, char *error)
+{
+	char *argv[] = { (char *)"bulkhead-proxy", (char *)CREDENTIALS_CHECK_OPTION, NULL };
+	struct helper helper = { .argv = argv, .program = checker, .in = bundle, .hold = bundle };
+	int output[2], err;
+
+	if (pipe2(output, O_CLOEXEC | O_NONBLOCK) != 0) {
+		snprintf(error, CREDENTIALS_ERROR_MAX, "cannot check the certificates: %m");
+		return false;
+	}
+	c->output = output[0];
+	helper.out = output[1];
+	err = child_start(sup, &c->child, &helper);
+	close(output[1]);
+	if (err == 0)
+		return true;
+	close(output[0]);
+	snprintf(error, CREDENTIALS_ERROR_MAX, "cannot check the certificates: %s", strerror(-err));
+	return false;
+}
+
+/* Returns the checker's exit code (base/credentials.h); `error` explains any but 0. */
+static int finish_check(const struct check *c, const siginfo_t *info, char *error)
+{
+	const int code = info->si_code == CLD_EXITED ? info->si_status : EX_SOFTWARE;
+	const ssize_t n = read(c->output, error, CREDENTIALS_ERROR_MAX - 1);
+
+	if (n > 0)
+		error[n] = '\0';
+	else if (code != 0)
+		snprintf(error, CREDENTIALS_ERROR_MAX,
+			 "cannot check the certificates: the checker failed or timed out");
+	close(c->output);
+	return code;
+}
+
+/* Blocks until the checker has ended. */
+static int check(const struct supervisor *sup, int bundle, char *error)
+{
+	struct check c = { 0 };
+	siginfo_t info;
+
+	if (!start_check(sup, bundle, &c, error))
+		return EX_OSERR;
+	if (!child_wait(&c.child, CHECK_TIMEOUT_MS, &info)) {
+		child_signal(&c.child, SIGKILL);
+		child_wait(&c.child, -1, &info);
+	}
+	return finish_check(&c, &info, error);
+}
+
+static void replace(int *bundle, int next)
+{
+	if (*bundle >= 0)
+		close(*bundle);
+	*bundle = next;
+}
+
+/* Clients wait during an upgrade, so an unchanged bundle is not checked again. It also keeps its
+ * ticket key, with which the TLS clients resume their sessions. */
+static bool keep_inherited(void)
+{
+	int inherited = fdstore_take(INHERITED_NAME);
+	bool is_unchanged = inherited >= 0 && credentials_are_equal(current, inherited);
+
+	replace(is_unchanged ? &current : &inherited, is_unchanged ? inherited : -1);
+	return is_unchanged;
+}
+
+void certificates_open(struct supervisor *sup, const char *dir)
+{
+	char error[CREDENTIALS_ERROR_MAX];
+	int code;
+
+	if (cluster_secret_is_used(&sup->node.settings)) {
+		current_secret = cluster_secret_bundle(&sup->node.settings, dir, error);
+		if (current_secret < 0)
+			fatal(EX_CONFIG, "%s", error);
+	}
+	if (!is_used(&sup->node.settings))
+		return;
+	spawn_locate(sup); /* --check has not done it */
+	checker = spawn_pin(sup, "bulkhead-proxy");
+	current = read_files(&sup->node.settings, dir, error);
+	code = current < 0 ? EX_CONFIG : keep_inherited() ? EX_OK : check(sup, current, error);
+	/* An expired certificate must not keep the data and the other listeners down. */
+	if (code == EX_TEMPFAIL)
+		log_warn("TLS: %s; clients will refuse it", error);
+	else if (code != 0)
+		fatal(code == EX_CONFIG ? EX_CONFIG : EX_OSERR, "TLS: %s", error);
+	inherit_note(INHERITED_NAME, current);
+}
+
+int certificates_bundle(void)
+{
+	return current;
+}
+
+int certificates_peer_bundle(const struct settings *s)
+{
+	return is_used_by(ROLE_GOSSIP, s) ? current : current_secret;
+}
+
+void certificates_send(struct slot *slot)
+{
+	if (is_used_by(slot->role, &slot->sup->node.settings))
+		channel_send(&slot->channel, CONTROL_CREDENTIALS, NULL, 0, current);
+	else if (slot->role == ROLE_GOSSIP)
+		channel_send(&slot->channel, CONTROL_CREDENTIALS, NULL, 0, current_secret);
+}
+
+/* One call of certificates_stage(): the disk thread reads the files, and then the checker runs. */
+struct staging {
+	struct disk_job job;
+	struct supervisor *sup;
+	void (*done)(struct supervisor *sup, const char *error); /* NULL: it has timed out */
+	struct settings settings;
+	int bundle, secret;
+	struct check check;
+	char error[CREDENTIALS_ERROR_MAX];
+};
+
+static void end_staging(struct staging *s, bool is_good)
+{
+	if (is_good) {
+		staged = s->bundle;
+		staged_secret = s->secret;
+	} else {
+		replace(&s->bundle, -1);
+		replace(&s->secret, -1);
+	}
+	if (s->done && !is_good)
+		log_warn("TLS: %s; the previous certificates stay in use", s->error);
+	if (s->done)
+		s->done(s->sup, is_good ? NULL : s->error);
+	settings_wipe(&s->settings);
+	mem_free(s);
+}
+
+static void on_checked(void *owner, const siginfo_t *info)
+{
+	struct staging *s = owner;
+
+	end_staging(s, finish_check(&s->check, info, s->error) == 0);
+}
+
+/* Returns 1 after a failure that s->error explains. */
+static int read_staged(struct disk_job *job)
+{
+	struct staging *s = (struct staging *)job;
+
+	if (cluster_secret_is_used(&s->settings)) {
+		s->secret = cluster_secret_bundle(&s->settings, s->sup->node.dir, s->error);
+		if (s->secret < 0)
+			return 1;
+	}
+	if (!is_used(&s->settings))
+		return 0;
+	s->bundle = read_files(&s->settings, s->sup->node.dir, s->error);
+	return s->bundle < 0;
+}
+
+static void on_read(struct disk_job *job, int result)
+{
+	struct staging *s = (struct staging *)job;
+	const bool is_good = result == 0 && s->done;
+
+	if (result < 0)
+		snprintf(s->error, sizeof(s->error), "%s", strerror(-result));
+	if (!is_good || s->bundle < 0)
+		end_staging(s, is_good);
+	else if (!start_check(s->sup, s->bundle, &s->check, s->error))
+		end_staging(s, false);
+}
+
+static void on_read_overdue(struct disk_job *job)
+{
+	struct staging *s = (struct staging *)job;
+
+	disk_cancel(s);
+	s->done(s->sup, "cannot read the certificates: the disk does not respond");
+	s->done = NULL;
+}
+
+void certificates_stage(struct supervisor *sup, const struct settings *next,
+			void (*done)(struct supervisor *sup, const char *error))
+{
+	struct staging *s = mem_calloc(1, sizeof(*s));
+
+	BH_ASSERT(staged < 0 && staged_secret < 0);
+	s->job = (struct disk_job){ .what = "reading the certificates",
+				    .run = read_staged,
+				    .done = on_read,
+				    .timed_out = on_read_overdue,
+				    .timeout_ms = DISK_STALL_MS,
+				    .owner = s };
+	s->sup = sup;
+	s->done = done;
+	s->settings = *next;
+	s->bundle = s->secret = -1;
+	s->check.child = (struct child){ .owner = s,
+					 .on_death = on_checked,
+					 .timeout_ms = CHECK_TIMEOUT_MS };
+	disk_submit(DISK_CONFIG, &s->job);
+}
+
+bool certificates_would_change(void)
+{
+	return staged >= 0 && !credentials_are_equal(current, staged);
+}
+
+bool certificates_secret_would_change(void)
+{
+	return staged_secret >= 0 && !credentials_are_equal(current_secret, staged_secret);
+}
+
+void certificates_commit(struct supervisor *sup)
+{
+	struct slot *slot;
+
+	if (staged < 0 && staged_secret < 0)
+		return;
+	replace(&current, staged);
+	replace(&current_secret, staged_secret);
+	staged = staged_secret = -1;
+	inherit_note(INHERITED_NAME, current);
+	slots_each(slot, i, sup)
+	{
+		if (slot->is_granted)
+			certificates_send(slot);
+	}
+	if (current >= 0)
+		log_info("TLS: certificates reloaded");
+}
+
+void certificates_discard(void)
+{
+	replace(&staged, -1);
+	replace(&staged_secret, -1);
+}

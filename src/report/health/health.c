@@ -1,0 +1,794 @@
+/* Other processes write the pages that are read here. A corrupt page gives a wrong report and
+ * nothing worse: the only decision that depends on health is whether a rolling restart goes on. */
+#include "health/health.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "bulkhead/base/clock.h"
+#include "bulkhead/base/cluster_mode.h"
+#include "bulkhead/base/json.h"
+#include "bulkhead/base/mem.h"
+#include "bulkhead/feed/reader.h"
+#include "bulkhead/ipc/follower.h"
+#include "bulkhead/ipc/searchpage.h"
+#include "bulkhead/mesh/clock_check.h"
+#include "bulkhead/supervisor/cgroup.h"
+#include "bulkhead/supervisor/disk.h"
+
+#include "admin/audit_log.h"
+#include "archiver.h"
+#include "cluster/profile.h"
+#include "cluster/unsent_files.h"
+#include "cluster_status.h"
+#include "dropped_edits.h"
+#include "follower.h"
+#include "health/checkpoint_watch.h"
+#include "health/request_watch.h"
+#include "health/restore_watch.h"
+#include "health/wal_watch.h"
+#include "overrides.h"
+#include "password.h"
+#include "process/crashes.h"
+#include "process/roles.h"
+#include "relay.h"
+#include "search_report.h"
+#include "secret_files.h"
+#include "slot_report.h"
+#include "upgrade/upgrade.h"
+#include "users_text.h"
+#include "users_wait.h"
+
+enum {
+	PEER_LAG_MS = 10000,      /* as in the alert BulkheadPeerLagging */
+	REPORTED_MS = 600000,     /* after an event that leaves no state */
+	ARCHIVE_GRACE_MS = 60000, /* beyond two archive intervals */
+};
+
+#define CATCHING_UP_TEXT "the node is catching up with its peers, clients get LOADING"
+
+enum severity { SEVERITY_ERROR, SEVERITY_HARM, SEVERITY_WARNING };
+
+static const struct {
+	const char *name;
+	enum severity severity;
+} kinds[] = {
+#define CONDITION(id, name, severity) { name, SEVERITY_##severity },
+#include "bulkhead/supervisor/conditions.def"
+#undef CONDITION
+};
+
+const char *health_kind_name(enum health_kind kind)
+{
+	return kinds[kind].name;
+}
+
+const char *health_severity_name(enum health_kind kind)
+{
+	return kinds[kind].severity == SEVERITY_ERROR ? "error" : "warning";
+}
+
+/* Returned by value, so that it can be an argument of health_add(). */
+struct amount {
+	char text[64];
+};
+
+static struct amount amount(uint64_t n, const char *unit)
+{
+	struct amount a;
+
+	snprintf(a.text, sizeof(a.text), "%" PRIu64 " %s", n, unit);
+	return a;
+}
+
+static void add_text(struct health *h, enum health_kind kind, const char *text, const char *detail)
+{
+	health_add(h, kind, detail, "%s", text);
+}
+
+/* ---- processes and shards ---- */
+
+static void check_processes(struct supervisor *sup, struct health *h)
+{
+	char note[SLOT_REASON_MAX];
+	struct slot *slot;
+
+	slots_each(slot, i, sup)
+	{
+		if (slot_report_is_up(slot) || search_is_changing(slot))
+			continue;
+		slot_report_note(slot, note, sizeof(note));
+		health_add(h, HEALTH_PROCESS_DOWN, note, "%s: %s", slot_name(slot),
+			   slot_report_state(slot));
+	}
+	if (relay_problem() != NULL)
+		health_add(h, HEALTH_PROCESS_DOWN, "primary-port does not answer", "relay: %s",
+			   relay_problem());
+}
+
+static void check_programs(struct health *h)
+{
+	const char *path = upgrade_find_replaced();
+
+	if (path)
+		health_add(h, HEALTH_UPGRADE_PENDING, path,
+			   "the installed programs differ from the running ones until "
+			   "bulkheadctl upgrade");
+}
+
+static void check_wal(const struct slot *worker, const struct shardpage *page, struct health *h)
+{
+	const uint32_t refusal = log_words_refusal(&page->log);
+	const uint32_t checkpoint_error = page->checkpoint.error;
+	const uint64_t stalled_ms = wal_watch_stalled_ms(worker->sup, worker->index);
+
+	if (refusal != 0)
+		health_add(h, HEALTH_WAL_FAILED, "", "%s: rejects writes, WAL not durable: %s",
+			   slot_name(worker), strerror((int)refusal));
+	if (stalled_ms != 0)
+		health_add(h, HEALTH_WAL_STALLED,
+			   amount(stalled_ms / 1000, "s without progress").text,
+			   "%s: a WAL write or sync is stalled, new writes are not durable",
+			   slot_name(worker));
+	if (checkpoint_error != 0)
+		health_add(h, HEALTH_CHECKPOINT_FAILED, "", "%s: the last checkpoint failed: %s",
+			   slot_name(worker), strerror((int)checkpoint_error));
+}
+
+static const char *memory_limit_name(uint32_t pressure)
+{
+	if (pressure & PRESSURE_OOM)
+		return "maxmemory";
+	return (pressure & PRESSURE_NODE) ? "node-memory" : "arena-gib";
+}
+
+static bool answers_busy(const struct supervisor *sup, uint32_t shard)
+{
+	for (uint32_t i = 0; i < sup->node.shards; i++) {
+		if (sup->worker[i].policy.state == SLOT_UP &&
+		    node_shard_page(&sup->node, i)->script.shards >> shard & 1)
+			return true;
+	}
+	return false;
+}
+
+static void check_shard(const struct slot *worker, struct health *h)
+{
+	const struct supervisor *sup = worker->sup;
+	const struct shardpage *page = node_shard_page(&sup->node, worker->index);
+	const uint64_t busy_shards = page->script.shards;
+	const uint32_t pressure = page->pressure;
+	const uint64_t stalled_ms = checkpoint_watch_stalled_ms(sup, worker->index);
+	const uint64_t held_ms = request_watch_held_ms(sup, worker->index);
+	const uint64_t busy_ms = saturation_ms(&sup->request_watch[worker->index].saturation);
+	const int disk_error = slot_report_awaited_disk(worker);
+
+	if (disk_error != 0)
+		health_add(h, HEALTH_WAL_FAILED, "",
+			   "%s: cannot recover until its WAL is writable: %s", slot_name(worker),
+			   strerror(disk_error));
+	if (worker->policy.state != SLOT_UP)
+		return; /* the page describes its predecessor */
+	if (worker->log != 0)
+		check_wal(worker, page, h);
+	if (stalled_ms != 0)
+		health_add(
+			h, HEALTH_DISK_STALLED, amount(stalled_ms / 1000, "s so far").text,
+			"%s: a disk does not respond: writing a checkpoint or snapshot is stalled",
+			slot_name(worker));
+	for (uint32_t i = 0; i < sup->node.shards; i++) {
+		if (busy_shards >> i & 1)
+			health_add(h, HEALTH_SHARD_BUSY, "",
+				   "worker %u: answers BUSY while a %s runs; see %s KILL", i,
+				   page->script.is_function ? "function" : "script",
+				   page->script.is_function ? "FUNCTION" : "SCRIPT");
+	}
+	if (held_ms != 0 && !answers_busy(sup, worker->index))
+		health_add(h, HEALTH_LONG_REQUEST, amount(held_ms / 1000, "s so far").text,
+			   "%s: one request or transaction holds the shard, other requests wait",
+			   slot_name(worker));
+	if (busy_ms != 0)
+		health_add(h, HEALTH_WORKER_SATURATED, amount(busy_ms / 1000, "s so far").text,
+			   "%s: uses a whole CPU; add shards with bulkheadctl reshard N, unless "
+			   "bulkheadctl hotkeys shows one hot key",
+			   slot_name(worker));
+	const uint64_t reserved_mib = sup->node.search_page->reserved_bytes >> 20;
+
+	if (pressure != 0)
+		health_add(h, HEALTH_OUT_OF_MEMORY,
+			   reserved_mib != 0 ? amount(reserved_mib, "MiB reserved for search").text
+					     : "",
+			   "%s: rejects writes with OOM: %s is reached", slot_name(worker),
+			   memory_limit_name(pressure));
+}
+
+static void check_clients(const struct supervisor *sup, struct health *h)
+{
+	const int64_t now_s = (int64_t)(clock_real_ms() / 1000);
+	uint64_t connected = 0, on_sentinel = 0;
+
+	for (uint32_t i = 0; i < sup->node.proxies; i++) {
+		const struct proxypage *page = sup->node.proxy_page[i];
+
+		if (sup->proxy[i].policy.state != SLOT_UP)
+			continue;
+		connected += page->stats.connected_clients;
+		on_sentinel += page->stats.sentinel_clients;
+		if (sup->node.settings.tls_port != 0 && page->tls_expiry_s != 0 &&
+		    page->tls_expiry_s < now_s)
+			health_add(h, HEALTH_CERTIFICATE_EXPIRED, "",
+				   "the TLS certificate has expired");
+	}
+	if (connected >= (uint64_t)sup->node.settings.maxclients)
+		health_add(h, HEALTH_MAX_CLIENTS, amount(connected, "clients").text,
+			   "maxclients is reached, new connections are rejected");
+	if (on_sentinel >= (uint64_t)sup->node.settings.sentinel_maxclients)
+		health_add(h, HEALTH_MAX_CLIENTS, amount(on_sentinel, "clients").text,
+			   "sentinel-maxclients is reached, new Sentinel connections are rejected");
+}
+
+static void check_losses(const struct supervisor *sup, struct health *h)
+{
+	const struct shard_loss loss = crashes_last_loss(sup, LOSS_OF_KEYS),
+				part = crashes_last_loss(sup, LOSS_OF_PART);
+
+	if (loss.count != 0 && clock_mono_ms() - loss.mono_ms < REPORTED_MS)
+		health_add(h, HEALTH_DATA_LOST, amount(loss.count, "so far").text,
+			   "shard %u has lost its keys in a crash, because it has no WAL",
+			   loss.shard);
+	if (part.count != 0 && clock_mono_ms() - part.mono_ms < REPORTED_MS)
+		health_add(
+			h, HEALTH_DATA_LOST, amount(part.count, "so far").text,
+			"shard %u has lost its part of a cross-shard write, which crashed it twice; "
+			"see bulkheadctl crash list",
+			part.shard);
+}
+
+static void check_oom_kills(struct health *h)
+{
+	const struct oom_kills *kills = cgroup_oom_kills();
+
+	if (kills->count != 0 && clock_mono_ms() - kills->last_ms < REPORTED_MS)
+		health_add(h, HEALTH_OOM_KILLED, amount(kills->count, "so far").text,
+			   "the OOM killer has ended %s; add memory, or lower node-memory",
+			   kills->victim);
+}
+
+static void check_disk(struct health *h)
+{
+	uint64_t stalled_ms;
+	const char *what = disk_stall(&stalled_ms);
+
+	if (what)
+		health_add(h, HEALTH_DISK_STALLED, amount(stalled_ms / 1000, "s so far").text,
+			   "a disk does not respond: %s is stalled", what);
+}
+
+/* ---- copies of the data ---- */
+
+static void check_saves(const struct supervisor *sup, struct health *h)
+{
+	const struct clockpage *page = sup->node.clock_page;
+	const struct settings *s = &sup->node.settings;
+
+	if (s->appendonly ? s->rdb_on_save && page->exports.has_failed : page->snapshots.has_failed)
+		health_add(h, HEALTH_SAVE_FAILED, "",
+			   "the last save of the RDB file failed; see the server log");
+	if (clockpage_save_refuses_writes(page, s))
+		health_add(
+			h, HEALTH_WRITES_STOPPED, "",
+			"writes are refused until a save succeeds (stop-writes-on-bgsave-error)");
+	if (s->appendonly && page->escrow.is_missing)
+		health_add(h, HEALTH_ESCROW_FAILED, "",
+			   "pending cross-shard transactions cannot be saved; see the server log");
+}
+
+static void check_archive(const struct supervisor *sup, struct health *h)
+{
+	const struct archive_report *r = archiver_report(sup);
+	const uint64_t now_ms = clock_real_ms();
+	uint64_t behind_ms = clock_mono_ms() - sup->node.started_ms;
+
+	if (!r)
+		return;
+	if (r->reached_ms != 0 && r->reached_ms + behind_ms > now_ms)
+		behind_ms = now_ms > r->reached_ms ? now_ms - r->reached_ms : 0;
+	if (r->why[0])
+		health_add(h, HEALTH_ARCHIVE_FAILED, r->why,
+			   "the archive is failing, new writes are not backed up");
+	else if (behind_ms >
+		 2000 * (uint64_t)sup->node.settings.archive_interval + ARCHIVE_GRACE_MS)
+		health_add(h, HEALTH_ARCHIVE_BEHIND,
+			   amount(behind_ms / 1000, "s without a new restore point").text,
+			   "the archive is behind, new writes are not backed up");
+}
+
+static void check_redis_replicas(const struct supervisor *sup, struct health *h)
+{
+	const struct proxypage *pages[BH_PROXIES_MAX];
+	const struct feed_node node = { .proxies = pages, .proxy_count = sup->node.proxies };
+	struct feed_replica r;
+
+	for (uint32_t i = 0; i < sup->node.proxies; i++)
+		pages[i] = sup->node.proxy_page[i];
+	for (unsigned at = 0; feed_next_replica(&node, &at, &r);) {
+		if (r.problem[0] != '\0')
+			health_add(h, HEALTH_REDIS_REPLICA_BEHIND, r.problem,
+				   "the Redis replica %s:%u is not following", r.host, r.port);
+		else if (r.state == FEED_ONLINE && r.lag_ms > PEER_LAG_MS)
+			health_add(h, HEALTH_REDIS_REPLICA_BEHIND,
+				   amount(r.lag_ms / 1000, "seconds").text,
+				   "the Redis replica %s:%u is lagging", r.host, r.port);
+	}
+}
+
+static void check_master(const struct supervisor *sup, struct health *h)
+{
+	const struct node_follower *link = &sup->node.clock_page->follower;
+
+	if (!sup->node.settings.replicaof[0] && link->is_partial)
+		health_add(h, HEALTH_REPLICA_LOADING, "REPLICAOF NO ONE accepts the data",
+			   "a full sync from a former master is incomplete, clients get LOADING");
+	if (!sup->node.settings.replicaof[0])
+		return;
+	if (link->is_partial)
+		health_add(h, HEALTH_REPLICA_LOADING, follower_failure(sup),
+			   "the full sync from %s is incomplete, clients get LOADING",
+			   sup->node.settings.replicaof);
+	else if (link->state != FOLLOWER_CONNECTED)
+		health_add(h, HEALTH_MASTER_LINK_DOWN, follower_failure(sup),
+			   "the link to the master %s is down, clients %s",
+			   sup->node.settings.replicaof,
+			   sup->node.settings.replica_serve_stale_data ? "read old data"
+								       : "get MASTERDOWN");
+	if (link->skipped > 0)
+		health_add(h, HEALTH_REPLICA_INCOMPLETE,
+			   amount(link->skipped, "keys or commands").text,
+			   "data of the master %s was skipped, a promotion would lose it",
+			   sup->node.settings.replicaof);
+}
+
+/* ---- the cluster ---- */
+
+/* Returns true if the peer lacks writes that only a state sync or an operator can bring it. */
+static bool awaits_state(const struct mesh_peer_status *peer)
+{
+	enum { SYNC_TOLERATED_MS = 1000 };
+
+	return (peer->needs_state || peer->state == MESH_PEER_PAUSED) &&
+	       peer->lag_ms > SYNC_TOLERATED_MS;
+}
+
+/* Under a replication factor, under_replicated says this for each partition. */
+static void check_successors(const struct mesh_status *mesh, struct health *h)
+{
+	unsigned syncing = 0, current = 0;
+
+	for (unsigned i = 0; i < mesh->peer_count; i++) {
+		const struct mesh_peer_status *peer = &mesh->peer[i];
+
+		syncing += awaits_state(peer) && peer->needs_state;
+		current += !awaits_state(peer) && gossip_peer_is_up(peer);
+	}
+	if (mesh->primary.own.partitions > 0 && mesh->placement.factor == 0 && syncing > 0 &&
+	    current == 0)
+		health_add(h, HEALTH_NO_CURRENT_REPLICA, amount(syncing, "in a state sync").text,
+			   "no replica is up to date, a failover would lose writes or wait");
+}
+
+static bool are_replicas_barred(const struct mesh_routes *routes, unsigned p)
+{
+	bool has_replica = false;
+
+	for (unsigned i = 0; i < routes->node_count; i++) {
+		if (i == routes->primary[p] || !partset_has(&routes->node[i].receives, p))
+			continue;
+		if (routes->node[i].priority != 0)
+			return false;
+		has_replica = true;
+	}
+	return has_replica;
+}
+
+unsigned health_count_barred(const struct supervisor *sup, bool is_own_only)
+{
+	static struct mesh_routes routes;
+	unsigned count = 0;
+
+	if (gossippage_routes(sup->node.gossip_page, &routes) == 0 || !routes.has_primary)
+		return 0;
+	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
+		const unsigned primary = routes.primary[p];
+
+		if (primary == ROUTE_NONE || (is_own_only && primary != 0))
+			continue;
+		/* Under a replication factor, owners that all have 0 do replace each other. */
+		if (cluster_mode(&sup->node.settings).has_all_keys ||
+		    routes.node[primary].priority != 0)
+			count += are_replicas_barred(&routes, p);
+	}
+	return count;
+}
+
+static void check_priorities(const struct supervisor *sup, struct health *h)
+{
+	const unsigned count = health_count_barred(sup, false);
+
+	if (count > 0)
+		health_add(
+			h, HEALTH_NO_SUCCESSOR, amount(count, "partitions").text,
+			"some keys cannot fail over, all their replicas have replica-priority 0");
+}
+
+static void add_lag(const struct mesh_peer_status *peer, struct health *h)
+{
+	char detail[sizeof(struct amount) + sizeof(peer->lag_cause) + 2];
+
+	snprintf(detail, sizeof(detail), "%s%s%s", amount(peer->lag_ms / 1000, "s").text,
+		 peer->lag_cause[0] ? "; " : "", peer->lag_cause);
+	health_add(h, HEALTH_PEER_LAGGING, detail, "peer %s: lagging", peer->address);
+}
+
+static void check_peer(const struct mesh_peer_status *peer, struct health *h)
+{
+	enum { PAUSE_TOLERATED_MS = 2000 }; /* a burst of writes or clock skew causes short ones */
+
+	if (peer->state == MESH_PEER_PAUSED && peer->paused_ms > PAUSE_TOLERATED_MS)
+		health_add(h, HEALTH_REPLICATION_PAUSED, peer->last_error,
+			   "peer %s: replication is paused, a failover may lose writes",
+			   peer->address);
+	if (!gossip_peer_is_up(peer))
+		health_add(h, HEALTH_PEER_DOWN, peer->last_error, "peer %s: %s", peer->address,
+			   mesh_peer_state_name(peer->state));
+	else if (peer->lag_ms > PEER_LAG_MS)
+		add_lag(peer, h);
+	else if (awaits_state(peer))
+		health_add(h, HEALTH_PEER_LAGGING, amount(peer->lag_ms / 1000, "s").text,
+			   "peer %s: in a state sync", peer->address);
+	if (peer->behind_ms > PEER_LAG_MS)
+		health_add(h, HEALTH_BEHIND_PEERS, amount(peer->behind_ms / 1000, "s").text,
+			   "peer %s: this node lags behind it, clients may read old data",
+			   peer->address);
+}
+
+static void check_profile(const struct mesh_peer_status *peer, struct health *h)
+{
+	struct profile_differences differences;
+
+	if (!gossip_peer_is_up(peer) && peer->state != MESH_PEER_PAUSED)
+		return;
+	profile_compare(peer->node_id, &differences);
+	if (differences.users[0])
+		health_add(h, HEALTH_USERS_DIFFER, differences.users,
+			   "node %u has different users, clients may be refused after a failover",
+			   peer->node_id);
+	if (differences.settings[0])
+		health_add(h, HEALTH_SETTINGS_DIFFER, differences.settings,
+			   "node %u has different settings", peer->node_id);
+}
+
+static void check_mesh(const struct mesh_status *mesh, struct health *h)
+{
+	const struct mesh_placement_status *placement = &mesh->placement;
+
+	for (unsigned i = 0; i < mesh->peer_count; i++) {
+		check_peer(&mesh->peer[i], h);
+		check_profile(&mesh->peer[i], h);
+	}
+	check_successors(mesh, h);
+	if (placement->unavailable > 0)
+		health_add(h, HEALTH_PARTITIONS_UNAVAILABLE,
+			   amount(placement->unavailable, "partitions").text,
+			   "no node serves some keys, clients get CLUSTERDOWN");
+	if (mesh->primary.obstacle[0])
+		health_add(h, HEALTH_NO_PRIMARY, mesh->primary.obstacle,
+			   "some keys have no primary, their writes wait or fail");
+	if (mesh->primary.dissent[0])
+		health_add(h, HEALTH_WRITERS_CONFLICT, mesh->primary.dissent,
+			   "the members disagree on the setting writers");
+	if (mesh->consensus.warning[0])
+		health_add(h, HEALTH_VOTER_MISSING, mesh->consensus.warning,
+			   "the cluster has fewer working voters than it should");
+	if (placement->under_replicated > 0)
+		health_add(h, HEALTH_UNDER_REPLICATED,
+			   amount(placement->under_replicated, "partitions").text,
+			   "some keys have fewer copies than replication-factor");
+	if (mesh->paused_partitions > 0)
+		health_add(h, HEALTH_MERGING_PAUSED, mesh->pause_cause,
+			   "some writes of peers cannot be merged");
+	if (mesh->audit.unrepaired > 0)
+		health_add(h, HEALTH_DATA_DIVERGED,
+			   amount(mesh->audit.unrepaired, "not repaired").text,
+			   "an audit found keys that differ between nodes");
+}
+
+/* Replication goes around a broken link, but primary-port cannot. */
+static void check_primary_port(const struct mesh_status *mesh, struct health *h)
+{
+	for (const struct mesh_peer_status *p = mesh->peer; p < mesh->peer + mesh->peer_count;
+	     p++) {
+		if (p->state == MESH_PEER_RELAYED && p->node_id == mesh->primary.sole.node_id)
+			health_add(
+				h, HEALTH_PRIMARY_UNREACHABLE, p->address,
+				"only other nodes reach the primary, clients of primary-port get "
+				"LOADING");
+	}
+}
+
+static void check_history(const struct gossip_status *status, struct health *h)
+{
+	enum { LATE_WRITES_SHOWN_MS = 10 * 60 * 1000 };
+	const struct replica_totals *totals = &status->totals;
+
+	if (totals->dropping_shards > 0 &&
+	    gossip_status_connected(status) < status->mesh.peer_count)
+		health_add(
+			h, HEALTH_HISTORY_DROPPED, amount(totals->dropping_shards, "shards").text,
+			"no history is kept for absent members, their writes may merge inexactly");
+	if (totals->late_write_ms + LATE_WRITES_SHOWN_MS > clock_real_ms())
+		health_add(h, HEALTH_LATE_WRITES, amount(totals->late_writes, "writes").text,
+			   "writes of a member that was away were lost or merged out of order; see "
+			   "CRDT.CONFLICTS");
+	if (status->mesh.revived_id != 0 && status->mesh.revived_min_ago < REPORTED_MS / 60000)
+		health_add(
+			h, HEALTH_FORGOTTEN_WRITES, "",
+			"this node copied data from node %u that the cluster had discarded or lost "
+			"track of; old writes may be back, and keys may differ",
+			status->mesh.revived_id);
+}
+
+/* A failover-quorum below the majority allows this, and so does a forced failover. */
+static void check_majority(const struct mesh_status *mesh, struct health *h)
+{
+	const struct mesh_primary_status *primary = &mesh->primary;
+
+	if (primary->own.partitions > 0 && 2 * primary->heard <= mesh->members &&
+	    (primary->heard >= primary->quorum || primary->obstacle[0] == '\0'))
+		health_add(
+			h, HEALTH_NO_MAJORITY, amount(primary->heard, "members heard").text,
+			"this node is primary without a majority, so the other members may have a "
+			"primary too");
+}
+
+static void check_torn(const struct mesh_status *mesh, struct health *h)
+{
+	if (mesh->torn_s_ago != 0 && mesh->torn_s_ago <= REPORTED_MS / 1000)
+		health_add(
+			h, HEALTH_DATA_LOST, "",
+			"this node became primary, and may have half of a transaction whose rest no "
+			"member could supply");
+}
+
+static void check_unsent(struct health *h)
+{
+	if (unsent_files_error() != 0)
+		health_add(h, HEALTH_UNSENT_WRITES, strerror(unsent_files_error()),
+			   "a former primary or a returning member cannot catch up, because its "
+			   "conflicting writes cannot be saved in " UNSENT_DIR "/");
+	if (unsent_files_count() > 0)
+		health_add(
+			h, HEALTH_UNSENT_WRITES, amount(unsent_files_count(), "files").text,
+			"writes of a former primary or of a lost disk were not applied; review the "
+			"files in " UNSENT_DIR "/ of the data directory, and remove them");
+}
+
+static void check_catch_up(const struct mesh_status *mesh, bool is_current, struct health *h)
+{
+	const struct amount left = amount(mesh->missing_partitions, "partitions left");
+	const char *detail = is_current ? left.text : "";
+
+	if (mesh->awaits_cluster)
+		health_add(h, HEALTH_CATCHING_UP, AWAITS_CLUSTER_ADVICE,
+			   AWAITS_CLUSTER_TEXT ", clients get LOADING");
+	else if (mesh->catch_up == MESH_SYNCING)
+		health_add(h, HEALTH_CATCHING_UP, detail, CATCHING_UP_TEXT);
+	else if (mesh->catch_up == MESH_BEHIND)
+		health_add(h, HEALTH_BEHIND_PEERS, detail,
+			   "the node has not caught up with its peers, clients may read old data");
+}
+
+static void check_causality(const struct supervisor *sup, enum mesh_gate gate, struct health *h)
+{
+	for (uint32_t i = 0; i < sup->node.shards; i++) {
+		if (shardpage_is_gated(node_shard_page(&sup->node, i)) &&
+		    !clockpage_is_repairing(sup->node.clock_page, i))
+			gate = MESH_GATE_CLOSED;
+	}
+	if (gate == MESH_GATE_CLOSED)
+		health_add(h, HEALTH_CATCHING_UP, "", CATCHING_UP_TEXT);
+	else if (gate == MESH_GATE_FORCED)
+		health_add(h, HEALTH_CAUSALITY_SUSPENDED, "",
+			   "consistency-wait has passed, reads may not be causally consistent");
+}
+
+static void check_edits(const struct supervisor *sup, enum edit_gap gap, struct health *h)
+{
+	struct buf names = { 0 };
+	struct users_entry user;
+
+	for (size_t at = 0; users_text_next(dropped_edits_users(), &at, &user);) {
+		if (dropped_edits_gap(sup, &user.name) == gap)
+			buf_printf(&names, "%s%.*s", names.len > 0 ? ", " : "", (int)user.name.len,
+				   user.name.ptr);
+	}
+	buf_append(&names, "", 1);
+	if (names.len > 1)
+		health_add(h, HEALTH_EDIT_DROPPED, names.data,
+			   "an edit of the configured users is not in force; %s",
+			   resolve_user_advice(gap));
+	buf_free(&names);
+}
+
+static void check_users(const struct supervisor *sup, struct health *h)
+{
+	if (users_wait_holds_logins(sup))
+		health_add(h, HEALTH_USERS_AWAITED,
+			   users_wait_is_unanswered(sup) ? USERS_WAIT_ADVICE : "", USERS_WAIT_HELD);
+	else if (users_wait_is_unanswered(sup) || users_wait_lacks_witness(sup))
+		health_add(h, HEALTH_USERS_UNCONFIRMED,
+			   "start the other members, or forget them and remove them from peers",
+			   USERS_WAIT_CAUSE ", revoked logins may work here");
+	if (password_is_ignored(&sup->given_users, sup->given_settings.requirepass))
+		health_add(h, HEALTH_EDIT_DROPPED, "", PASSWORD_IGNORED);
+	for (enum edit_gap gap = GAP_NONE + 1; gap < GAP__COUNT; gap++)
+		check_edits(sup, gap, h);
+}
+
+static void check_clock(const struct supervisor *sup, struct health *h)
+{
+	for (uint32_t i = 0; i < sup->node.shards && sup->node.has_gossip; i++) {
+		if (sup->worker[i].policy.state != SLOT_UP &&
+		    sup->node.gossip_page->clock_check == CLOCK_CHECK_AHEAD)
+			health_add(h, HEALTH_CLOCK_AHEAD, CLOCK_AHEAD_ADVICE, CLOCK_AHEAD_TEXT);
+	}
+}
+
+static void check_import(const struct node_import *import, struct health *h)
+{
+	if (import->reserved_dbs != 0 || import->leased_dbs != 0)
+		health_add(
+			h, HEALTH_IMPORT_RUNNING,
+			"end bulkheadctl import; in a cluster, a killed one counts for 30 s more",
+			"an import is running, the writes of other clients get READONLY");
+}
+
+static void check_restore(struct health *h)
+{
+	if (restore_watch_missing() > 0)
+		health_add(h, HEALTH_RESTORE_INCOMPLETE, RESTORE_MISSING_ADVICE,
+			   RESTORE_MISSING_FORMAT, restore_watch_missing());
+}
+
+static void check_replicas(const struct supervisor *sup, struct health *h)
+{
+	unsigned good = gossippage_good_peers(sup->node.gossip_page, &sup->node.settings,
+					      clock_mono_ms(), NULL);
+
+	for (uint32_t i = 0; i < sup->node.proxies; i++) {
+		const struct proxypage *page = sup->node.proxy_page[i];
+
+		good += feed_good_replicas(&page, 1, &sup->node.settings);
+	}
+	if (good < settings_min_replicas(&sup->node.settings))
+		health_add(h, HEALTH_TOO_FEW_REPLICAS,
+			   amount(good, "connected and up to date").text,
+			   "fewer good peers than min-replicas-to-write, writes get NOREPLICAS");
+}
+
+static void check_cluster(const struct supervisor *sup, struct health *h)
+{
+	struct figure_source view;
+	bool is_current;
+
+	if (!sup->node.has_gossip || !sup->node.was_ready)
+		return;
+	if (sup->node.clock_page->is_changing_rule)
+		health_add(
+			h, HEALTH_RULE_CHANGING, "",
+			"writes are refused until all members have the new colocate rule; restart or "
+			"forget the others");
+	if (sup->node.clock_page->leaving_since_ms != 0)
+		health_add(
+			h, HEALTH_NOT_A_MEMBER, "",
+			"the node is leaving its cluster or was removed, and refuses writes; see "
+			"bulkheadctl cluster status");
+	/* Without a current status, gossip is reported as a process that is not up. */
+	is_current = cluster_status_read(sup, &view);
+	if (is_current) {
+		check_mesh(&view.status.mesh, h);
+		check_priorities(sup, h);
+		check_torn(&view.status.mesh, h);
+	}
+	if (is_current && sup->node.settings.primary_port != 0)
+		check_primary_port(&view.status.mesh, h);
+	check_history(&view.status, h);
+	check_unsent(h);
+	if (is_current && !cluster_mode(&sup->node.settings).has_consensus)
+		check_majority(&view.status.mesh, h);
+	check_catch_up(&view.status.mesh, is_current, h);
+	if (gossippage_refuses_reads(sup->node.gossip_page, clock_mono_ms()))
+		health_add(
+			h, HEALTH_CATCHING_UP, "",
+			"the replica lacks the rest of a transaction, reads of those keys get LOADING");
+	if (cluster_mode(&sup->node.settings).merges_causally)
+		check_causality(sup, is_current ? view.status.mesh.gate : MESH_GATE_OPEN, h);
+}
+
+/* ---- the result ---- */
+
+void health_evaluate(struct supervisor *sup, struct health *ret)
+{
+	*ret = (struct health){ .state = is_shutting_down(&sup->node) ? "stopping" : "starting" };
+	check_processes(sup, ret);
+	check_programs(ret);
+	for (uint32_t i = 0; i < sup->node.shards; i++)
+		check_shard(&sup->worker[i], ret);
+	check_clients(sup, ret);
+	check_users(sup, ret);
+	search_report_health(sup, ret, add_text);
+	check_losses(sup, ret);
+	check_oom_kills(ret);
+	check_disk(ret);
+	if (audit_log_failure())
+		health_add(ret, HEALTH_AUDIT_LOG_FAILED, audit_log_failure(),
+			   "the audit log cannot be written");
+	if (overrides_failure())
+		health_add(ret, HEALTH_OVERRIDES_UNSAVED, overrides_failure(),
+			   OVERRIDES_UNSAVED "; " OVERRIDES_ADVICE);
+	if (secret_files_exposed()[0])
+		health_add(ret, HEALTH_SECRET_EXPOSED, secret_files_exposed(),
+			   "every local user may read a file with secrets; run chmod o= on it");
+	check_saves(sup, ret);
+	check_archive(sup, ret);
+	check_master(sup, ret);
+	check_redis_replicas(sup, ret);
+	check_replicas(sup, ret);
+	check_clock(sup, ret);
+	check_restore(ret);
+	check_import(&sup->node.clock_page->import, ret);
+	check_cluster(sup, ret);
+	tasks_check_health(&sup->node, ret);
+	if (!sup->node.was_ready || is_shutting_down(&sup->node))
+		return;
+	ret->is_degraded =
+		ret->count > 0 && kinds[ret->condition[0].kind].severity == SEVERITY_ERROR;
+	ret->is_ok = !ret->is_degraded;
+	for (size_t i = 0; i < ret->count && ret->is_ok; i++)
+		ret->is_impaired |= kinds[ret->condition[i].kind].severity == SEVERITY_HARM;
+	ret->state = ret->is_ok ? "ok" : "degraded";
+}
+
+void health_fini(struct health *health)
+{
+	mem_free(health->condition);
+}
+
+void health_write_text(const struct health *health, struct buf *out)
+{
+	for (size_t i = 0; i < health->count; i++) {
+		const struct health_condition *c = &health->condition[i];
+
+		buf_printf(out, "%s%s%s%s\n",
+			   kinds[c->kind].severity != SEVERITY_ERROR ? "warning: " : "", c->text,
+			   c->detail[0] ? ": " : "", c->detail);
+	}
+}
+
+void health_write_json(const struct health *health, struct buf *out)
+{
+	json_put_string(out, "health", health->state);
+	json_put_bool(out, "impaired", health->is_impaired);
+	json_begin_array(out, "conditions");
+	for (size_t i = 0; i < health->count; i++) {
+		const struct health_condition *c = &health->condition[i];
+
+		json_begin_object(out, NULL);
+		json_put_string(out, "condition", health_kind_name(c->kind));
+		json_put_string(out, "severity", health_severity_name(c->kind));
+		json_put_string(out, "text", c->text);
+		json_put_string(out, "detail", c->detail);
+		json_end_object(out);
+	}
+	json_end_array(out);
+}
