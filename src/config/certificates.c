@@ -211,6 +211,7 @@ void certificates_open(struct supervisor *sup, const char *dir)
 	char error[CREDENTIALS_ERROR_MAX];
 	int code;
 
+	sup->node.certificates = -1;
 	if (cluster_secret_is_used(&sup->node.settings)) {
 		current_secret = cluster_secret_bundle(&sup->node.settings, dir, error);
 		if (current_secret < 0)
@@ -227,12 +228,8 @@ void certificates_open(struct supervisor *sup, const char *dir)
 		log_warn("TLS: %s; clients will refuse it", error);
 	else if (code != 0)
 		fatal(code == EX_CONFIG ? EX_CONFIG : EX_OSERR, "TLS: %s", error);
+	sup->node.certificates = current;
 	inherit_note(INHERITED_NAME, current);
-}
-
-int certificates_bundle(void)
-{
-	return current;
 }
 
 int certificates_peer_bundle(const struct settings *s)
@@ -362,6 +359,7 @@ void certificates_commit(struct supervisor *sup)
 	replace(&current, staged);
 	replace(&current_secret, staged_secret);
 	staged = staged_secret = -1;
+	sup->node.certificates = current;
 	inherit_note(INHERITED_NAME, current);
 	slots_each(slot, i, sup)
 	{

@@ -10,9 +10,7 @@
  * fatal(EX_CONFIG) if they are unusable. */
 void certificates_open(struct supervisor *sup, const char *dir);
 
-/* The bundle in use (base/credentials.h), or -1. The descriptor stays this module's. */
-int certificates_bundle(void);
-/* The same for gossip, which may use the cluster secret instead. */
+/* Returns the bundle for gossip, which may be that of the cluster secret. */
 int certificates_peer_bundle(const struct settings *s);
 
 /* Sends CONTROL_CREDENTIALS if the role uses certificates or the cluster secret. Before GO. */

@@ -32,11 +32,12 @@ struct task {
 	/* Copies of the running configuration at first, and then what the files give. */
 	struct settings settings;
 	struct buf users;
-	struct settings given;  /* a copy of sup->given_settings, which CONFIG REWRITE updates */
+	struct settings
+		given; /* a copy of sup->node.given_settings, which CONFIG REWRITE updates */
 	bool has_saved_default; /* CONFIG REWRITE: the ACL file gives the running default user */
 	bool has_new_note;      /* the default user was written, so its password record is void */
 	struct buf given_users; /* what the ACL file gives under `given`; empty: not read */
-	/* For a write: copies of sup->given_users and of the replicated users' history, the users
+	/* For a write: copies of sup->node.given_users and of the replicated users' history, the users
 	 * to write, and the names of the edits that it keeps. */
 	struct buf base_users, history, written_users, kept;
 	struct buf error;
@@ -316,15 +317,15 @@ static void note_written(const struct task *t)
 	struct supervisor *sup = t->sup;
 
 	if (t->action == CONFIG_FILES_REWRITE)
-		sup->given_settings = t->given;
+		sup->node.given_settings = t->given;
 	if (t->has_new_note)
-		sup->given_settings.password_record[0] = '\0';
+		sup->node.given_settings.password_record[0] = '\0';
 	if (t->action == CONFIG_FILES_SAVE_USERS || !sup->node.settings.aclfile[0])
-		users_copy(&sup->given_users, &t->users);
+		users_copy(&sup->node.given_users, &t->users);
 	else if (t->has_saved_default)
-		(void)users_copy_default(&sup->given_users, &t->users);
+		(void)users_copy_default(&sup->node.given_users, &t->users);
 	else if (t->given_users.len > 0)
-		(void)users_copy_passwords(&sup->given_users, &t->given_users);
+		(void)users_copy_passwords(&sup->node.given_users, &t->given_users);
 	overrides_save(sup);
 	if (t->kept.len > 0)
 		log_warn("the written file keeps edits that await a reload or a restart:%.*s",
@@ -373,7 +374,7 @@ static void prepare_write(struct task *t)
 {
 	const struct buf *history = replicated_users_history(t->sup);
 
-	users_copy(&t->base_users, &t->sup->given_users);
+	users_copy(&t->base_users, &t->sup->node.given_users);
 	users_copy(&t->written_users, &t->users);
 	if (history && history->len > 0)
 		buf_append(&t->history, history->data, history->len);
@@ -400,7 +401,7 @@ void config_files_run(struct supervisor *sup, enum config_files_action action, c
 	t->done = done;
 	t->options = sup->options;
 	t->settings = sup->node.settings;
-	t->given = sup->given_settings;
+	t->given = sup->node.given_settings;
 	memcpy(t->settings.password_record, t->given.password_record,
 	       sizeof(t->given.password_record));
 	users_copy(&t->users, &sup->node.users);

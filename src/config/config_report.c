@@ -131,7 +131,7 @@ static void put_setting(struct supervisor *sup, const struct settings *files, en
 			bool is_json, struct buf *out)
 {
 	char value[SETTINGS_VALUE_MAX], configured[SETTINGS_VALUE_MAX];
-	const struct settings *running = &sup->node.settings, *given = &sup->given_settings;
+	const struct settings *running = &sup->node.settings, *given = &sup->node.given_settings;
 	const bool is_immutable = settings_flags(id) & SETTING_IMMUTABLE;
 	const bool is_changed =
 		config_differs(given, running, id) || settings_differ(given, running, id);
@@ -146,7 +146,8 @@ static void put_setting(struct supervisor *sup, const struct settings *files, en
 	if (id == SETTING_ID_archive_endpoint && !row.value[0])
 		show_aws_endpoint(sup, &row);
 	if (id == SETTING_ID_requirepass)
-		row.is[OVERRIDDEN] |= password_is_ignored(&sup->given_users, given->requirepass);
+		row.is[OVERRIDDEN] |=
+			password_is_ignored(&sup->node.given_users, given->requirepass);
 	if (settings_differ(files, running, id)) {
 		row.configured = shown_value(files, id, configured);
 		row.is[is_immutable ? PENDING_RESTART : PENDING_RELOAD] =
@@ -168,7 +169,7 @@ static bool lines_differ(const struct buf *a, const struct buf *b, const struct 
 
 static const char *user_source(const struct supervisor *sup, const struct arg *name)
 {
-	const struct settings *s = &sup->given_settings;
+	const struct settings *s = &sup->node.given_settings;
 	struct buf implied = { 0 };
 	const bool is_implied = users_is_default(name) &&
 				!users_add_default(&implied, s->requirepass) &&
@@ -177,7 +178,7 @@ static const char *user_source(const struct supervisor *sup, const struct arg *n
 	buf_free(&implied);
 	if (config_replicates_users(s))
 		return "cluster";
-	if (lines_differ(&sup->given_users, &sup->node.users, name))
+	if (lines_differ(&sup->node.given_users, &sup->node.users, name))
 		return "command";
 	if (is_implied)
 		return configured_source(s, SETTING_ID_requirepass);
@@ -190,7 +191,7 @@ static void put_user(const struct supervisor *sup, const struct buf *files, cons
 		     bool is_json, struct buf *out)
 {
 	char text[ACL_NAME_MAX + 1], value[64] = "absent";
-	const bool is_changed = lines_differ(&sup->given_users, &sup->node.users, name);
+	const bool is_changed = lines_differ(&sup->node.given_users, &sup->node.users, name);
 	struct row row = { .name = text, .value = value, .source = user_source(sup, name) };
 	struct acl_user u;
 
@@ -202,8 +203,8 @@ static void put_user(const struct supervisor *sup, const struct buf *files, cons
 						: "resetpass");
 	acl_user_free(&u);
 	row.is[UNSAVED] = is_changed && !config_replicates_users(&sup->node.settings);
-	row.is[OVERRIDDEN] = is_changed && users_text_find(&sup->given_users, name).is_there;
-	row.is[PENDING_RELOAD] = lines_differ(files, &sup->given_users, name) &&
+	row.is[OVERRIDDEN] = is_changed && users_text_find(&sup->node.given_users, name).is_there;
+	row.is[PENDING_RELOAD] = lines_differ(files, &sup->node.given_users, name) &&
 				 lines_differ(files, &sup->node.users, name);
 	row.is[EDIT_DROPPED] = users_text_find(dropped_edits_users(), name).is_there;
 	put_row(&row, is_json, out);
@@ -224,7 +225,7 @@ static void begin_table(const char *member, const char *title, bool is_json, str
 static void show(struct supervisor *sup, const struct config_preview *p, bool is_json,
 		 struct buf *out)
 {
-	const struct config_view given = { &sup->given_settings, &sup->given_users };
+	const struct config_view given = { &sup->node.given_settings, &sup->node.given_users };
 	const struct config_view *files = p->files.settings ? &p->files : &given;
 	struct buf all = { 0 };
 	struct users_entry user;
@@ -358,10 +359,10 @@ const char *config_report_unsaved(const struct supervisor *sup, char reason[SETT
 	struct buf names = { 0 };
 
 	for (enum settings_id id = 0; id < SETTINGS_COUNT; id++) {
-		if (config_is_overridden(&sup->given_settings, &sup->node.settings, id) &&
+		if (config_is_overridden(&sup->node.given_settings, &sup->node.settings, id) &&
 		    !is_saved_elsewhere(&sup->node.settings, id))
 			buf_printf(&names, " %s (%s)", settings_name(id),
-				   configured_source(&sup->given_settings, id));
+				   configured_source(&sup->node.given_settings, id));
 	}
 	if (names.len == 0)
 		return NULL;

@@ -85,9 +85,10 @@ void dropped_edits_supersede(const struct buf *patch)
 static enum edit_gap gap_from(const struct supervisor *sup, const struct buf *base,
 			      const struct arg *name)
 {
-	const struct user_edit edit = {
-		.name = *name, .base = base, .running = &sup->node.users, .files = &sup->given_users
-	};
+	const struct user_edit edit = { .name = *name,
+					.base = base,
+					.running = &sup->node.users,
+					.files = &sup->node.given_users };
 
 	return resolve_user_gap(&edit);
 }
@@ -121,9 +122,9 @@ void dropped_edits_review(const struct supervisor *sup, const struct buf *base)
 	struct users_entry user;
 
 	if (base && base->len > 0)
-		users_text_diff(&sup->given_users, base, &edits);
+		users_text_diff(&sup->node.given_users, base, &edits);
 	else if (base)
-		put_without_passwords(&sup->given_users, &edits);
+		put_without_passwords(&sup->node.given_users, &edits);
 	keep_lines(&all, &dropped);
 	keep_lines(&all, &applied);
 	keep_lines(&all, &edits);

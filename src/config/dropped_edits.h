@@ -12,7 +12,7 @@ void dropped_edits_open(const struct supervisor *sup, bool has_saved_users);
  * patch's users that were in force. */
 void dropped_edits_supersede(const struct buf *patch);
 
-/* After each change of sup->node.users. If sup->given_users has changed too, `base` has the previous
+/* After each change of sup->node.users. If sup->node.given_users has changed too, `base` has the previous
  * ones; otherwise it is NULL. */
 void dropped_edits_review(const struct supervisor *sup, const struct buf *base);
 

@@ -74,7 +74,7 @@ static void wipe_and_free(struct buf *text)
 
 static void list_changes(const struct supervisor *sup, struct buf *names)
 {
-	const struct config_view base = { &sup->given_settings, &sup->given_users };
+	const struct config_view base = { &sup->node.given_settings, &sup->node.given_users };
 	const struct config_view running = { &sup->node.settings, &sup->node.users };
 
 	config_list_changes(&base, &running, names);
@@ -115,9 +115,9 @@ static void encode_side(const struct supervisor *sup, const char *label, const s
 	char scratch[SETTINGS_VALUE_MAX];
 
 	for (enum settings_id id = 0; id < SETTINGS_COUNT; id++) {
-		if (!config_is_overridden(&sup->given_settings, &sup->node.settings, id))
+		if (!config_is_overridden(&sup->node.given_settings, &sup->node.settings, id))
 			continue;
-		if (s == &sup->given_settings && (settings_flags(id) & SETTING_SENSITIVE) &&
+		if (s == &sup->node.given_settings && (settings_flags(id) & SETTING_SENSITIVE) &&
 		    settings_get(s, id, scratch) > 0)
 			buf_printf(out, "running %s %s\n", settings_name(id),
 				   replaced_of(s, id).text);
@@ -199,7 +199,7 @@ static void encode_record(const struct supervisor *sup, const struct buf *patch,
 {
 	const size_t begin = out->len;
 
-	encode_side(sup, "base", &sup->given_settings, NULL, out);
+	encode_side(sup, "base", &sup->node.given_settings, NULL, out);
 	encode_side(sup, "running", &sup->node.settings, patch, out);
 	buf_printf(out, RECORD_END, crc32c(0, out->data + begin, out->len - begin));
 }
@@ -209,13 +209,13 @@ static void encode(const struct supervisor *sup, bool has_records, struct buf *o
 	struct buf patch = { 0 };
 
 	buf_append_str(out, FIRST_LINE "\n");
-	encode_side(sup, "base", &sup->given_settings, &sup->given_users, out);
+	encode_side(sup, "base", &sup->node.given_settings, &sup->node.given_users, out);
 	encode_side(sup, "running", &sup->node.settings, has_records ? NULL : &sup->node.users,
 		    out);
 	buf_append_str(out, LAST_LINE);
 	if (!has_records)
 		return;
-	users_text_diff(&sup->given_users, &sup->node.users, &patch);
+	users_text_diff(&sup->node.given_users, &sup->node.users, &patch);
 	encode_record(sup, &patch, out);
 	buf_free(&patch);
 }
@@ -239,7 +239,7 @@ static void replace(struct supervisor *sup, bool has_records)
 
 static void save_password_record(const struct supervisor *sup)
 {
-	const char *record = sup->given_settings.password_record;
+	const char *record = sup->node.given_settings.password_record;
 
 	if (!sup->node.is_dir_read_only && (record[0] || has_password_file))
 		state_file_save(&password_file, record, strlen(record));
@@ -249,7 +249,8 @@ static void save_password_record(const struct supervisor *sup)
 void overrides_save(struct supervisor *sup)
 {
 	save_password_record(sup);
-	replace(sup, file.arg && sup->given_users.len + sup->node.users.len >= MANY_USERS_BYTES);
+	replace(sup,
+		file.arg && sup->node.given_users.len + sup->node.users.len >= MANY_USERS_BYTES);
 }
 
 void overrides_save_change(struct supervisor *sup, const struct buf *patch)
@@ -283,7 +284,7 @@ void overrides_discard(struct supervisor *sup)
 	}
 	log_changes(sup, "discarding");
 	if (!config_replicates_users(&sup->node.settings) && users_require_auth(&sup->node.users) &&
-	    !users_require_auth(&sup->given_users))
+	    !users_require_auth(&sup->node.given_users))
 		log_warn("authentication was enabled at run time only: set requirepass in the "
 			 "configuration, or the next start accepts clients without a password");
 }
@@ -433,7 +434,7 @@ static void apply(struct supervisor *sup, const struct side *base, const struct 
 		.event = CONFIG_START,
 		.base = { &base->settings, &base->users },
 		.running = { &running->settings, &running->users },
-		.files = { &sup->given_settings, &sup->given_users },
+		.files = { &sup->node.given_settings, &sup->node.given_users },
 	};
 	struct config_outcome out;
 
@@ -471,7 +472,7 @@ void overrides_restore(struct supervisor *sup)
 		return;
 	if (err != 0)
 		refuse_start(sup, strerror(-err));
-	if (!decode(&text, &sup->given_settings, &base, &running))
+	if (!decode(&text, &sup->node.given_settings, &base, &running))
 		refuse_start(sup, "it is corrupt or from a newer version");
 	apply(sup, &base, &running);
 	log_changes(sup,

@@ -171,14 +171,14 @@ static void record(const struct supervisor *sup, const struct buf *patch, enum s
 
 static void save(struct supervisor *sup, const struct buf *applied, const struct buf *notices)
 {
-	const bool has_new_files = !users_are_equal(&history.configured, &sup->given_users);
+	const bool has_new_files = !users_are_equal(&history.configured, &sup->node.given_users);
 
 	buf_append(&history.applied, applied->data, applied->len);
 	if (history.applied.len > APPLIED_BYTES_MAX)
 		buf_consume(&history.applied, history.applied.len - APPLIED_BYTES_MAX);
 	dropped_edits_review(sup, has_new_files ? &history.configured : NULL);
 	if (has_new_files) {
-		users_copy(&history.configured, &sup->given_users);
+		users_copy(&history.configured, &sup->node.given_users);
 		buf_clear(&history.applied);
 	}
 	if (has_new_files && !sup->node.is_dir_read_only)
@@ -365,11 +365,13 @@ static void restore(struct supervisor *sup)
 /* Appends the patch that the edits since the last run make of the saved users. */
 static void resolve_edits(const struct supervisor *sup, struct buf *patch)
 {
-	const struct config_inputs in = { .event = CONFIG_START,
-					  .base = { &sup->given_settings, &history.configured },
-					  .running = { &sup->node.settings, &sup->node.users },
-					  .files = { &sup->given_settings, &sup->given_users },
-					  .history = &history.applied };
+	const struct config_inputs in = {
+		.event = CONFIG_START,
+		.base = { &sup->node.given_settings, &history.configured },
+		.running = { &sup->node.settings, &sup->node.users },
+		.files = { &sup->node.given_settings, &sup->node.given_users },
+		.history = &history.applied
+	};
 	struct config_outcome out;
 
 	if (!config_resolve(&in, &out))
@@ -396,8 +398,8 @@ void replicated_users_open(struct supervisor *sup)
 		users_text_apply(&sup->node.users, &patch);
 		record(sup, &patch, FROM_FILES, &applied, &notices);
 	} else {
-		record(sup, &sup->given_users, FROM_FILES, &applied, &notices);
-		users_text_diff(&sup->given_users, &sup->node.users, &patch);
+		record(sup, &sup->node.given_users, FROM_FILES, &applied, &notices);
+		users_text_diff(&sup->node.given_users, &sup->node.users, &patch);
 		record(sup, &patch, FROM_OVERRIDES, &applied, &notices);
 	}
 	if (users_file_merge_restored(&notices))

@@ -19,7 +19,7 @@ const struct buf *replicated_users_history(const struct supervisor *sup);
 bool replicated_users_merge(const struct supervisor *sup, struct slice notices,
 			    struct users_edit *edit, struct buf *accepted);
 
-/* Saves and publishes a change that is in force, and notes sup->given_users. `accepted` is empty
+/* Saves and publishes a change that is in force, and notes sup->node.given_users. `accepted` is empty
  * unless the patch is that of a merge, whose result is `was_missed`. Does nothing without the
  * setting. */
 void replicated_users_commit(struct supervisor *sup, const struct buf *patch,

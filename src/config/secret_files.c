@@ -49,7 +49,7 @@ static void on_done(struct disk_job *job, int result)
 void secret_files_check(const struct supervisor *sup)
 {
 	const struct settings *s = &sup->node.settings;
-	const char *const named[] = { sup->given_settings.secret_files,
+	const char *const named[] = { sup->node.given_settings.secret_files,
 				      s->aclfile,
 				      s->cluster_secret_file,
 				      s->tls_key_file,

@@ -83,7 +83,6 @@ struct change {
 struct settings_sync {
 	struct supervisor *sup;
 	uint64_t last_generation; /* given out */
-	uint64_t generation;      /* of sup->node.settings */
 	int blob[ROLE__COUNT];    /* of sup->node.settings; -1: none, or not made yet */
 	struct change *change;    /* under way */
 	struct settings next;     /* its outcome, if all accept */
@@ -193,9 +192,10 @@ static void converge(struct settings_sync *sync)
 
 	slots_each(slot, i, sync->sup)
 	{
-		if (slot->is_granted && slot->config_generation != sync->generation &&
+		if (slot->is_granted &&
+		    slot->config_generation != sync->sup->node.settings_generation &&
 		    (slot->role != ROLE_PROXY || settings_sync_prepare(slot)))
-			send_config(slot, sync->blob, sync->generation);
+			send_config(slot, sync->blob, sync->sup->node.settings_generation);
 	}
 	drop_proxy_blob(sync);
 }
@@ -207,7 +207,7 @@ static void follow_users_wait(struct settings_sync *sync)
 	if (!sync->holds_logins || users_wait_holds_logins(sync->sup))
 		return;
 	sync->holds_logins = false;
-	sync->generation = ++sync->last_generation;
+	sync->sup->node.settings_generation = ++sync->last_generation;
 	drop_proxy_blob(sync);
 	converge(sync);
 }
@@ -276,6 +276,7 @@ static void finish(struct settings_sync *sync, const char *error)
 	ev_timer_stop(sync->sup->node.loop, &sync->deadline);
 	memset(sync->is_awaited, 0, sizeof(sync->is_awaited));
 	sync->change = NULL;
+	sync->sup->node.is_changing_settings = false;
 	answer(sync, change, error);
 	buf_free(&sync->warnings);
 	settings_wipe(&sync->next_given_settings);
@@ -363,13 +364,13 @@ static void commit(struct settings_sync *sync)
 	if (old.appendonly != sync->next.appendonly)
 		sync->has_wal_failed = is_set_back(sync->change);
 	if (sync->change->kind == CHANGE_RELOAD)
-		sync->sup->given_settings = sync->next_given_settings;
+		sync->sup->node.given_settings = sync->next_given_settings;
 	options_log_warnings(&sync->warnings);
 	if (sync->next_given.len > 0)
-		move_users(&sync->sup->given_users, &sync->next_given);
+		move_users(&sync->sup->node.given_users, &sync->next_given);
 	sync->sup->node.settings = sync->next;
-	sync->sup->log.is_proposed = false;
-	sync->generation = sync->next_generation;
+	sync->sup->node.is_appendonly_proposed = false;
+	sync->sup->node.settings_generation = sync->next_generation;
 	keep_next_blobs(sync);
 	settings_diff(&old, &sync->next, note_secret, &saves_all);
 	config_report_changes(&old, &sync->next);
@@ -392,11 +393,11 @@ static void commit(struct settings_sync *sync)
 
 static void roll_back(struct settings_sync *sync, const char *why)
 {
-	sync->sup->log.is_proposed = false;
+	sync->sup->node.is_appendonly_proposed = false;
 	close_blobs(sync->next_blob);
 	drop_next(sync);
 	/* A new number for the old content: generations only grow. */
-	sync->generation = ++sync->last_generation;
+	sync->sup->node.settings_generation = ++sync->last_generation;
 	finish(sync, why);
 }
 
@@ -447,7 +448,8 @@ static void propose(struct settings_sync *sync)
 		return;
 	}
 	sync->next_generation = ++sync->last_generation;
-	sync->sup->log.is_proposed = sync->next.appendonly != sync->sup->node.settings.appendonly;
+	sync->sup->node.is_appendonly_proposed =
+		sync->next.appendonly != sync->sup->node.settings.appendonly;
 	slots_each(slot, i, sync->sup)
 	{
 		if (is_of_users(sync) && slot->role != ROLE_PROXY) {
@@ -469,11 +471,6 @@ static void propose(struct settings_sync *sync)
 void settings_sync_resume(struct supervisor *sup)
 {
 	propose(sup->sync);
-}
-
-bool settings_sync_is_busy(const struct supervisor *sup)
-{
-	return sup->sync->change != NULL;
 }
 
 /* The next state begins as the present one. */
@@ -577,7 +574,8 @@ static void resolve(struct settings_sync *sync, const struct settings *files,
 	const struct supervisor *sup = sync->sup;
 	struct settings running = sup->node.settings;
 	const struct config_inputs in = { .event = loaded ? CONFIG_ACL_LOAD : CONFIG_RELOAD,
-					  .base = { &sup->given_settings, &sup->given_users },
+					  .base = { &sup->node.given_settings,
+						    &sup->node.given_users },
 					  .running = { &running, &sup->node.users },
 					  .files = { files, &sync->next_given },
 					  .history = replicated_users_history(sup),
@@ -585,7 +583,7 @@ static void resolve(struct settings_sync *sync, const struct settings *files,
 	struct config_outcome out;
 
 	if (sync->has_wal_failed && !loaded) /* no command has set it, so the reload tries again */
-		running.appendonly = sup->given_settings.appendonly;
+		running.appendonly = sup->node.given_settings.appendonly;
 	if (config_resolve(&in, &out)) {
 		sync->next = out.settings;
 		users_copy(&sync->next_users.patch, &out.patch);
@@ -646,11 +644,11 @@ static void begin_reload(struct settings_sync *sync)
 	if (sup->options.config_path || sup->options.has_other_files ||
 	    sup->node.settings.aclfile[0] || sup->node.settings.sentinel_config[0]) {
 		config_files_run(sup, CONFIG_FILES_LOAD, on_loaded);
-	} else if (certificates_bundle() >= 0 || sup->node.has_gossip ||
+	} else if (sup->node.certificates >= 0 || sup->node.has_gossip ||
 		   sup->node.settings.otlp_headers_file[0] ||
 		   sup->node.settings.archive_credentials[0] || is_only_shown) {
 		copy_present(sync);
-		sync->next_given_settings = sup->given_settings;
+		sync->next_given_settings = sup->node.given_settings;
 		propose_with_certificates(sync);
 	} else {
 		end_early(sync, "the server runs without a configuration file");
@@ -668,7 +666,7 @@ static void on_users_loaded(struct supervisor *sup, const char *error,
 		return;
 	}
 	users_copy(&sync->next_given, loaded->given_users);
-	resolve(sync, &sup->given_settings, loaded->users, &errors);
+	resolve(sync, &sup->node.given_settings, loaded->users, &errors);
 	if (!end_on_errors(sync, &errors))
 		propose(sync);
 }
@@ -751,6 +749,7 @@ static void start_next(struct settings_sync *sync)
 		return;
 	list_remove(first);
 	sync->change = list_container(first, struct change, link);
+	sync->sup->node.is_changing_settings = true;
 	switch (sync->change->kind) {
 	case CHANGE_SET:
 		begin_set(sync);
@@ -940,7 +939,7 @@ void settings_sync_acknowledged(struct slot *slot, const struct control_config_a
 
 void settings_sync_greet(struct slot *slot)
 {
-	send_config(slot, slot->sup->sync->blob, slot->sup->sync->generation);
+	send_config(slot, slot->sup->sync->blob, slot->sup->node.settings_generation);
 	drop_proxy_blob(slot->sup->sync);
 	certificates_send(slot);
 }
@@ -954,11 +953,6 @@ void settings_sync_gone(struct slot *slot)
 		return;
 	sync->is_awaited[i] = false;
 	commit_if_complete(sync);
-}
-
-uint64_t settings_sync_generation(const struct supervisor *sup)
-{
-	return sup->sync->generation;
 }
 
 static void renew_worker_blob(struct settings_sync *sync)
@@ -988,7 +982,7 @@ void settings_sync_init(struct supervisor *sup)
 	struct settings_sync *sync = mem_calloc(1, sizeof(*sync));
 
 	sync->sup = sup;
-	sync->generation = sync->last_generation = 1;
+	sync->sup->node.settings_generation = sync->last_generation = 1;
 	sync->holds_logins = users_wait_holds_logins(sup);
 	list_init(&sync->queue);
 	ev_init(&sync->deadline, on_deadline);

@@ -50,8 +50,6 @@ void settings_sync_tick(struct supervisor *sup);
 
 /* Continues the change that follower_delays_change() has delayed. */
 void settings_sync_resume(struct supervisor *sup);
-/* True while a change is undecided. */
-bool settings_sync_is_busy(const struct supervisor *sup);
 
 /* Reads the configuration file again. admin_reload_done() and the log tell the outcome; `client`
  * is the admin client's id, 0 for SIGHUP. */
@@ -60,8 +58,6 @@ void settings_sync_reload(struct supervisor *sup, uint64_t client);
 /* Answers the admin client with that report, which needs all checks of a reload. Changes
  * nothing. */
 void settings_sync_preview(struct supervisor *sup, uint64_t client, enum config_report report);
-
-uint64_t settings_sync_generation(const struct supervisor *sup);
 
 /* No change begins while a reshard switches. The first makes sup->node.shards and `rule` the settings
  * for the processes that start from now on, and the second begins the changes that have waited. */

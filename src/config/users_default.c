@@ -29,7 +29,7 @@ void users_default_open(struct supervisor *sup)
 	if (!s->is_auto[SETTING_ID_replicate_users] || !cluster_mode(s).is_member)
 		return;
 	s->replicate_users = member_file_is_new() || users_file_exists();
-	sup->given_settings.replicate_users = s->replicate_users;
+	sup->node.given_settings.replicate_users = s->replicate_users;
 	is_tentative =
 		s->replicate_users && (member_file_is_new() || !member_file_has_cluster_id());
 }
@@ -40,7 +40,7 @@ bool users_default_needs_restart(const struct supervisor *sup)
 	const struct mesh_status *mesh = &status.mesh;
 	unsigned tentative = 0, opposed = 0, flags;
 
-	is_tentative = is_tentative && users_are_equal(&sup->node.users, &sup->given_users);
+	is_tentative = is_tentative && users_are_equal(&sup->node.users, &sup->node.given_users);
 	if (!is_tentative || !gossippage_status(sup->node.gossip_page, clock_mono_ms(), &status))
 		return false;
 	for (unsigned i = 0; i < mesh->peer_count; i++) {

@@ -21,7 +21,6 @@
 #include "bulkhead/base/replicaof.h"
 #include "bulkhead/ipc/follower.h"
 
-#include "certificates.h"
 #include "follower_file.h"
 #include "loader.h"
 #include "process/spawn.h"
@@ -225,7 +224,7 @@ static void append_escaped(struct buf *out, const char *text)
 		buf_printf(out, "%%%02x", (unsigned char)*text);
 }
 
-static int send_master(const struct settings *s, int fd)
+static int send_master(const struct settings *s, int certificates, int fd)
 {
 	struct master_address master;
 	struct buf url = { 0 };
@@ -246,8 +245,7 @@ static int send_master(const struct settings *s, int fd)
 		   master.port);
 	err = send(fd, url.data, url.len, MSG_DONTWAIT | MSG_NOSIGNAL) < 0 ? -errno : 0;
 	if (err == 0 && s->tls_replication)
-		err = control_send(fd, 0, CONTROL_CREDENTIALS, NULL, 0, NULL, 0,
-				   certificates_bundle());
+		err = control_send(fd, 0, CONTROL_CREDENTIALS, NULL, 0, NULL, 0, certificates);
 	explicit_bzero(url.data, url.len);
 	buf_free(&url);
 	return err;
@@ -273,7 +271,7 @@ static int start(struct follower *f)
 	f->connected_ms = 0;
 	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) != 0)
 		return -errno;
-	err = send_master(&f->sup->node.settings, pair[0]);
+	err = send_master(&f->sup->node.settings, f->sup->node.certificates, pair[0]);
 	if (err == 0)
 		err = spawn(f, pair[1]);
 	close(pair[1]);

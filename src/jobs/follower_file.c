@@ -234,7 +234,7 @@ static void read_file(const struct supervisor *sup, bool *ret_is_partial, bool *
 /* Applies the table above to a promoted server. Returns false if it must not connect. */
 static bool choose_role(struct supervisor *sup, bool was_master)
 {
-	const char *configured = sup->given_settings.replicaof;
+	const char *configured = sup->node.given_settings.replicaof;
 	const bool is_remembered = find_left(configured) < role.left_count;
 
 	if (!(sup->node.is_adopted && was_master) && (!is_remembered || role.is_followed)) {
@@ -250,7 +250,7 @@ static bool choose_role(struct supervisor *sup, bool was_master)
 
 bool follower_file_restore(struct supervisor *sup)
 {
-	const char *configured = sup->given_settings.replicaof;
+	const char *configured = sup->node.given_settings.replicaof;
 	char *master = sup->node.settings.replicaof;
 	const bool has_data = sup->node.is_adopted || sup->node.settings.appendonly || sup->loader;
 	bool is_partial, was_master, may_connect = true;

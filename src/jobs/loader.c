@@ -172,7 +172,7 @@ static void leave_wal(struct supervisor *sup)
 {
 	if (sup->node.settings.appendonly || loader_wal_is_unused(sup->node.dir_fd))
 		return;
-	if (settings_has_save_points(&sup->node.settings) || sup->given_settings.appendonly)
+	if (settings_has_save_points(&sup->node.settings) || sup->node.given_settings.appendonly)
 		save_wal_as_rdb(sup);
 	const int err = loader_wal_retire(sup->node.dir_fd, sup->node.dir);
 

@@ -15,7 +15,6 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/ipc/migrate.h"
 
-#include "certificates.h"
 #include "process/spawn.h"
 
 /* Those that a proxy has given up may need a while to notice. */
@@ -57,7 +56,7 @@ static int start(struct supervisor *sup)
 			  &(struct helper){ .argv = argv,
 					    .in = pair[1],
 					    .out = pair[1],
-					    .hold = is_tls ? certificates_bundle() : pair[1] });
+					    .hold = is_tls ? sup->node.certificates : pair[1] });
 	close(pair[1]);
 	if (err != 0) {
 		close(pair[0]);

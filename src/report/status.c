@@ -23,7 +23,6 @@
 #include "relay.h"
 #include "reshard/reshard.h"
 #include "search_report.h"
-#include "settings_sync.h"
 #include "shm/memory.h"
 #include "slot_report.h"
 
@@ -127,7 +126,7 @@ void status_text(struct supervisor *sup, struct buf *out)
 	buf_printf(out,
 		   "%s: %s, pid %d, up %s, settings generation %" PRIu64 ", %" PRIu64 " crashes\n",
 		   health.is_degraded ? "degraded" : node_state(sup), text, (int)getpid(), age,
-		   settings_sync_generation(sup), crashes_total(sup));
+		   sup->node.settings_generation, crashes_total(sup));
 	health_write_text(&health, out);
 	health_fini(&health);
 	if (sup->node.is_adopted)
@@ -272,7 +271,7 @@ void status_json(struct supervisor *sup, struct buf *out)
 	json_put_int(out, "pid", getpid());
 	json_put_uint(out, "abi", BH_ABI);
 	json_put_uint(out, "up_ms", clock_mono_ms() - sup->node.started_ms);
-	json_put_uint(out, "settings_generation", settings_sync_generation(sup));
+	json_put_uint(out, "settings_generation", sup->node.settings_generation);
 	json_put_uint(out, "crashes", crashes_total(sup));
 	json_put_bool(out, "took_over", sup->node.is_adopted);
 	json_memory(out, sup);

@@ -156,8 +156,8 @@ static void load_settings(struct supervisor *sup)
 	buf_free(&errors);
 	if (!sup->options.is_check_only)
 		logfile_set_format(sup->node.settings.log_format == LOG_FORMAT_JSON);
-	buf_append(&sup->given_users, sup->node.users.data, sup->node.users.len);
-	sup->given_settings = sup->node.settings;
+	buf_append(&sup->node.given_users, sup->node.users.data, sup->node.users.len);
+	sup->node.given_settings = sup->node.settings;
 	if (password_is_ignored(&sup->node.users, sup->node.settings.requirepass))
 		log_warn(PASSWORD_IGNORED);
 	note_default_bind(&sup->node.settings);

@@ -446,7 +446,7 @@ static void on_tick(struct ev_loop *loop, ev_timer *w, int events)
 	if (sup->loader && count_up(sup) == sup->node.proxies + sup->node.shards)
 		loader_start(sup);
 	if (count_up(sup) == sup->node.proxies + sup->node.shards)
-		follower_turn(sup, settings_sync_is_busy(sup));
+		follower_turn(sup, sup->node.is_changing_settings);
 	logfiles_tick(sup);
 	damaged_tick(sup);
 	logswitch_turn(sup);

@@ -175,7 +175,7 @@ void superseded_open(struct supervisor *sup)
 
 static void warn_of_configuration(const struct supervisor *sup, enum settings_id id)
 {
-	const struct settings *given = &sup->given_settings;
+	const struct settings *given = &sup->node.given_settings;
 
 	if (id == SETTING_ID_shards && given->shards != (int)sup->node.shards)
 		log_warn("the configuration has shards = %d, but the node keeps the %u shards of "
@@ -192,7 +192,7 @@ static void warn_of_configuration(const struct supervisor *sup, enum settings_id
 
 void superseded_start(struct supervisor *sup)
 {
-	const struct settings *given = &sup->given_settings;
+	const struct settings *given = &sup->node.given_settings;
 
 	for (const struct record *r = records; r < records + RECORDS; r++) {
 		sup->node.settings.is_auto[r->id] = given->is_auto[r->id];
@@ -208,11 +208,11 @@ void superseded_start(struct supervisor *sup)
 void superseded_save(const struct supervisor *sup, enum settings_id id, bool will_change)
 {
 	char given[SETTINGS_VALUE_MAX], used[SETTINGS_VALUE_MAX];
-	const bool is_named = !sup->given_settings.is_auto[id];
+	const bool is_named = !sup->node.given_settings.is_auto[id];
 	struct record *r = record_of(id);
 	struct buf text = { 0 };
 
-	settings_get(&sup->given_settings, id, given);
+	settings_get(&sup->node.given_settings, id, given);
 	settings_get(&sup->node.settings, id, used);
 	if (will_change)
 		add(r, used);

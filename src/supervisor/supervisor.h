@@ -178,7 +178,6 @@ struct logswitch {
 	bool is_busy;     /* the disk is working on the next state */
 	int error;        /* BEGINS: errno that ends it; 0: none */
 	bool is_set_back; /* because of that, the setting is on its way to no */
-	bool is_proposed; /* the processes are asked to change the setting: settings_sync.c */
 };
 
 /* gossip.c: the process that opens connections for one gossip generation. */
@@ -215,9 +214,6 @@ struct supervisor {
 	struct node node;
 	const struct slot_hooks *slot_hooks;
 	struct options options;
-	struct buf given_users; /* those that the files gave last */
-
-	struct settings given_settings; /* from the files and the command line */
 
 	struct rng rng; /* jitter */
 	int lock_fd;

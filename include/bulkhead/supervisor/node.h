@@ -55,7 +55,14 @@ struct node {
 	/* In force: every live proxy and worker has acknowledged them. Once processes run, only
 	 * src/config changes them. */
 	struct settings settings;
-	struct buf users; /* one line for each, as in an ACL file */
+	struct buf users;             /* one line for each, as in an ACL file */
+	uint64_t settings_generation; /* grows with each change of either */
+	bool is_changing_settings;    /* a change is undecided */
+	bool is_appendonly_proposed;  /* the processes have been asked to change that setting */
+	int certificates;             /* the TLS bundle in use (base/credentials.h), or -1 */
+	/* As the files, the environment and the command line gave them last. */
+	struct settings given_settings;
+	struct buf given_users;
 
 	char dir[1024]; /* the data directory; absolute */
 	int dir_fd;

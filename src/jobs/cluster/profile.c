@@ -22,7 +22,6 @@
 
 #include "cluster/registers.h"
 #include "resolve.h"
-#include "settings_sync.h"
 #include "users_text.h"
 
 enum { LISTED_BYTES_MAX = 48 << 10, SHOWN_BYTES_MAX = 64 };
@@ -290,9 +289,9 @@ void profile_tick(const struct supervisor *sup, unsigned flags)
 	const struct definition_notice *published =
 		registers_find(DEFINITION_PROFILE, name_of(&node_id));
 
-	if (own_generation != settings_sync_generation(sup) || own_flags != flags) {
+	if (own_generation != sup->node.settings_generation || own_flags != flags) {
 		own_flags = flags;
-		own_generation = settings_sync_generation(sup);
+		own_generation = sup->node.settings_generation;
 		buf_clear(&own);
 		encode(sup, &own);
 	}

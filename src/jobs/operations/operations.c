@@ -106,7 +106,7 @@ uint32_t operations_running(const struct supervisor *sup)
 		running |= OP(REPAIR);
 	if (sup->log.is_busy || sup->log.state != (has_wal ? LOGSWITCH_WHOLE : LOGSWITCH_OFF))
 		running |= has_wal ? OP(WAL_ENABLE) : OP(WAL_DISABLE);
-	else if (sup->log.is_proposed)
+	else if (sup->node.is_appendonly_proposed)
 		running |= has_wal ? OP(WAL_DISABLE) : OP(WAL_ENABLE);
 	else if (has_save_request(sup))
 		running |= OP(SAVE_REQUEST);

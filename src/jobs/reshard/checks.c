@@ -17,7 +17,6 @@
 #include "operations/operations.h"
 #include "process/roles.h"
 #include "reshard/reshard-local.h"
-#include "settings_sync.h"
 #include "shm/memory.h"
 
 #define MIB(bytes) (((uint64_t)(bytes) + (1 << 20) - 1) >> 20)
@@ -202,7 +201,7 @@ const char *checks_obstacle(const struct reshard *r)
 		return conflict.rival == OPERATION_EXPORT || conflict.rival == OPERATION_SAVE
 			       ? "a save or an export"
 			       : "a restart";
-	if (settings_sync_is_busy(sup))
+	if (sup->node.is_changing_settings)
 		return "a change of settings";
 	if (!escrow_is_idle(sup))
 		return "bulkhead-escrow";

@@ -181,7 +181,7 @@ static void tell_plan(const struct reshard *r)
 
 static void describe_count(const struct reshard *r, struct buf *out)
 {
-	const struct settings *given = &r->sup->given_settings;
+	const struct settings *given = &r->sup->node.given_settings;
 	const int err = superseded_result(SETTING_ID_shards);
 
 	if (err != 0)
@@ -194,7 +194,7 @@ static void describe_count(const struct reshard *r, struct buf *out)
 
 static void describe_rule(const struct reshard *r, struct buf *out)
 {
-	const struct settings *given = &r->sup->given_settings;
+	const struct settings *given = &r->sup->node.given_settings;
 	const int err = superseded_result(SETTING_ID_colocate);
 
 	if (err != 0)

@@ -629,7 +629,7 @@ static void check_users(const struct supervisor *sup, struct health *h)
 		health_add(h, HEALTH_USERS_UNCONFIRMED,
 			   "start the other members, or forget them and remove them from peers",
 			   USERS_WAIT_CAUSE ", revoked logins may work here");
-	if (password_is_ignored(&sup->given_users, sup->given_settings.requirepass))
+	if (password_is_ignored(&sup->node.given_users, sup->node.given_settings.requirepass))
 		health_add(h, HEALTH_EDIT_DROPPED, "", PASSWORD_IGNORED);
 	for (enum edit_gap gap = GAP_NONE + 1; gap < GAP__COUNT; gap++)
 		check_edits(sup, gap, h);

@@ -184,11 +184,12 @@ static bool awaits_wal_switch(struct supervisor *sup)
 	struct slot *slot;
 
 	if (may_discard_data() || (!sup->node.was_ready && !sup->node.is_adopted) ||
-	    (!sup->node.settings.appendonly && !sup->log.is_proposed &&
+	    (!sup->node.settings.appendonly && !sup->node.is_appendonly_proposed &&
 	     !snapshots_save_at_stop(sup)) ||
 	    (!operations_judge(sup, OPERATION_STOP).why && !is_wal_name_unsynced(sup)))
 		return false;
-	request.has_awaited_wal |= sup->node.settings.appendonly && !sup->log.is_proposed;
+	request.has_awaited_wal |=
+		sup->node.settings.appendonly && !sup->node.is_appendonly_proposed;
 	slots_each(slot, i, sup)
 	{
 		if (role_is_essential(slot->role) && slot->policy.state == SLOT_HELD)

@@ -124,7 +124,7 @@ static void compare(const struct supervisor *sup, const char *name, const char *
 		return;
 	settings_get(&sup->node.settings, id, running);
 	if (strcmp(value, running) != 0 &&
-	    strcmp(value, config_value(&sup->given_settings, id, given)) != 0)
+	    strcmp(value, config_value(&sup->node.given_settings, id, given)) != 0)
 		buf_printf(errors, "%s would change from '%s' to '%s'\n", name, running, value);
 }
 

@@ -52,7 +52,8 @@ void edits_read(struct supervisor *sup, edits_fn done, uint64_t tag)
 static bool foresee(const struct supervisor *sup, struct config_outcome *ret)
 {
 	const struct config_inputs in = { .event = CONFIG_START,
-					  .base = { &sup->given_settings, &sup->given_users },
+					  .base = { &sup->node.given_settings,
+						    &sup->node.given_users },
 					  .running = { &sup->node.settings, &sup->node.users },
 					  .files = { &files.settings, &files.users },
 					  .history = replicated_users_history(sup) };
@@ -78,7 +79,8 @@ void edits_audit(const struct supervisor *sup)
 		return;
 	/* In this order, an edit that removes audit-log is recorded too. */
 	if (foresee(sup, &out))
-		config_report_audit("files", &files.settings, &sup->given_settings, &out.patch);
+		config_report_audit("files", &files.settings, &sup->node.given_settings,
+				    &out.patch);
 	else
 		audit_log_add(&(struct audit_event){
 			.kind = AUDIT_CHANGE, .result = AUDIT_UNKNOWN, .action = "files" });
