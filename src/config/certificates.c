@@ -2,7 +2,7 @@
  * `bulkhead-proxy --check-tls` parses each new bundle first (ADR 32). Roles only receive bundles
  * that have passed. A restarted role gets the bundle in use, whatever is on the disk by then.
  */
-#include "certificates.h"
+#include "config-local.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -20,8 +20,6 @@
 #include "bulkhead/supervisor/fdstore.h"
 #include "bulkhead/supervisor/inherit.h"
 
-#include "cluster/cluster_secret.h"
-#include "process/roles.h"
 #include "process/spawn.h"
 
 #define INHERITED_NAME "certificates"
@@ -29,7 +27,7 @@
 enum { CHECK_TIMEOUT_MS = 10000 };
 
 static int current = -1, staged = -1;
-static int current_secret = -1, staged_secret = -1; /* cluster_secret.h */
+static int current_secret = -1, staged_secret = -1; /* cluster_secret.c */
 static int checker; /* pinned: an upgrade on the disk must not change the bundle's reader */
 
 static bool is_used_by(enum role role, const struct settings *s)
@@ -137,7 +135,7 @@ struct check {
 };
 
 /* Returns false with the cause in `error`. */
-static bool start_check(const struct supervisor *sup, int bundle, struct check *c, char *error)
+static bool start_check(const struct node *node, int bundle, struct check *c, char *error)
 {
 	char *argv[] = { (char *)"bulkhead-proxy", (char *)CREDENTIALS_CHECK_OPTION, NULL };
 	struct helper helper = { .argv = argv, .program = checker, .in = bundle, .hold = bundle };
@@ -149,7 +147,7 @@ static bool start_check(const struct supervisor *sup, int bundle, struct check *
 	}
 	c->output = output[0];
 	helper.out = output[1];
-	err = child_start(sup, &c->child, &helper);
+	err = child_start(supervisor_of(node), &c->child, &helper);
 	close(output[1]);
 	if (err == 0)
 		return true;
@@ -174,12 +172,12 @@ static int finish_check(const struct check *c, const siginfo_t *info, char *erro
 }
 
 /* Blocks until the checker has ended. */
-static int check(const struct supervisor *sup, int bundle, char *error)
+static int check(const struct node *node, int bundle, char *error)
 {
 	struct check c = { 0 };
 	siginfo_t info;
 
-	if (!start_check(sup, bundle, &c, error))
+	if (!start_check(node, bundle, &c, error))
 		return EX_OSERR;
 	if (!child_wait(&c.child, CHECK_TIMEOUT_MS, &info)) {
 		child_signal(&c.child, SIGKILL);
@@ -206,29 +204,29 @@ static bool keep_inherited(void)
 	return is_unchanged;
 }
 
-void certificates_open(struct supervisor *sup, const char *dir)
+void certificates_open(struct node *node, const char *dir)
 {
 	char error[CREDENTIALS_ERROR_MAX];
 	int code;
 
-	sup->node.certificates = -1;
-	if (cluster_secret_is_used(&sup->node.settings)) {
-		current_secret = cluster_secret_bundle(&sup->node.settings, dir, error);
+	node->certificates = -1;
+	if (cluster_secret_is_used(&node->settings)) {
+		current_secret = cluster_secret_bundle(&node->settings, dir, error);
 		if (current_secret < 0)
 			fatal(EX_CONFIG, "%s", error);
 	}
-	if (!is_used(&sup->node.settings))
+	if (!is_used(&node->settings))
 		return;
-	spawn_locate(sup); /* --check has not done it */
-	checker = spawn_pin(sup, "bulkhead-proxy");
-	current = read_files(&sup->node.settings, dir, error);
-	code = current < 0 ? EX_CONFIG : keep_inherited() ? EX_OK : check(sup, current, error);
+	spawn_locate(supervisor_of(node)); /* --check has not done it */
+	checker = spawn_pin(supervisor_of(node), "bulkhead-proxy");
+	current = read_files(&node->settings, dir, error);
+	code = current < 0 ? EX_CONFIG : keep_inherited() ? EX_OK : check(node, current, error);
 	/* An expired certificate must not keep the data and the other listeners down. */
 	if (code == EX_TEMPFAIL)
 		log_warn("TLS: %s; clients will refuse it", error);
 	else if (code != 0)
 		fatal(code == EX_CONFIG ? EX_CONFIG : EX_OSERR, "TLS: %s", error);
-	sup->node.certificates = current;
+	node->certificates = current;
 	inherit_note(INHERITED_NAME, current);
 }
 
@@ -237,19 +235,19 @@ int certificates_peer_bundle(const struct settings *s)
 	return is_used_by(ROLE_GOSSIP, s) ? current : current_secret;
 }
 
-void certificates_send(struct slot *slot)
+void certificates_send(const struct node *node, enum role role, uint32_t index)
 {
-	if (is_used_by(slot->role, &slot->sup->node.settings))
-		channel_send(&slot->channel, CONTROL_CREDENTIALS, NULL, 0, current);
-	else if (slot->role == ROLE_GOSSIP)
-		channel_send(&slot->channel, CONTROL_CREDENTIALS, NULL, 0, current_secret);
+	if (is_used_by(role, &node->settings))
+		role_send(node, role, index, CONTROL_CREDENTIALS, NULL, 0, current);
+	else if (role == ROLE_GOSSIP)
+		role_send(node, role, index, CONTROL_CREDENTIALS, NULL, 0, current_secret);
 }
 
 /* One call of certificates_stage(): the disk thread reads the files, and then the checker runs. */
 struct staging {
 	struct disk_job job;
-	struct supervisor *sup;
-	void (*done)(struct supervisor *sup, const char *error); /* NULL: it has timed out */
+	const struct node *node;
+	void (*done)(const char *error); /* NULL: it has timed out */
 	struct settings settings;
 	int bundle, secret;
 	struct check check;
@@ -268,7 +266,7 @@ static void end_staging(struct staging *s, bool is_good)
 	if (s->done && !is_good)
 		log_warn("TLS: %s; the previous certificates stay in use", s->error);
 	if (s->done)
-		s->done(s->sup, is_good ? NULL : s->error);
+		s->done(is_good ? NULL : s->error);
 	settings_wipe(&s->settings);
 	mem_free(s);
 }
@@ -286,13 +284,13 @@ static int read_staged(struct disk_job *job)
 	struct staging *s = (struct staging *)job;
 
 	if (cluster_secret_is_used(&s->settings)) {
-		s->secret = cluster_secret_bundle(&s->settings, s->sup->node.dir, s->error);
+		s->secret = cluster_secret_bundle(&s->settings, s->node->dir, s->error);
 		if (s->secret < 0)
 			return 1;
 	}
 	if (!is_used(&s->settings))
 		return 0;
-	s->bundle = read_files(&s->settings, s->sup->node.dir, s->error);
+	s->bundle = read_files(&s->settings, s->node->dir, s->error);
 	return s->bundle < 0;
 }
 
@@ -305,7 +303,7 @@ static void on_read(struct disk_job *job, int result)
 		snprintf(s->error, sizeof(s->error), "%s", strerror(-result));
 	if (!is_good || s->bundle < 0)
 		end_staging(s, is_good);
-	else if (!start_check(s->sup, s->bundle, &s->check, s->error))
+	else if (!start_check(s->node, s->bundle, &s->check, s->error))
 		end_staging(s, false);
 }
 
@@ -314,12 +312,12 @@ static void on_read_overdue(struct disk_job *job)
 	struct staging *s = (struct staging *)job;
 
 	disk_cancel(s);
-	s->done(s->sup, "cannot read the certificates: the disk does not respond");
+	s->done("cannot read the certificates: the disk does not respond");
 	s->done = NULL;
 }
 
-void certificates_stage(struct supervisor *sup, const struct settings *next,
-			void (*done)(struct supervisor *sup, const char *error))
+void certificates_stage(const struct node *node, const struct settings *next,
+			void (*done)(const char *error))
 {
 	struct staging *s = mem_calloc(1, sizeof(*s));
 
@@ -330,7 +328,7 @@ void certificates_stage(struct supervisor *sup, const struct settings *next,
 				    .timed_out = on_read_overdue,
 				    .timeout_ms = DISK_STALL_MS,
 				    .owner = s };
-	s->sup = sup;
+	s->node = node;
 	s->done = done;
 	s->settings = *next;
 	s->bundle = s->secret = -1;
@@ -350,21 +348,21 @@ bool certificates_secret_would_change(void)
 	return staged_secret >= 0 && !credentials_are_equal(current_secret, staged_secret);
 }
 
-void certificates_commit(struct supervisor *sup)
+void certificates_commit(struct node *node)
 {
-	struct slot *slot;
+	struct role_status process;
 
 	if (staged < 0 && staged_secret < 0)
 		return;
 	replace(&current, staged);
 	replace(&current_secret, staged_secret);
 	staged = staged_secret = -1;
-	sup->node.certificates = current;
+	node->certificates = current;
 	inherit_note(INHERITED_NAME, current);
-	slots_each(slot, i, sup)
+	roles_each(process, i, node)
 	{
-		if (slot->is_granted)
-			certificates_send(slot);
+		if (process.is_granted)
+			certificates_send(node, process.role, process.index);
 	}
 	if (current >= 0)
 		log_info("TLS: certificates reloaded");

@@ -1,4 +1,4 @@
-#include "config_files.h"
+#include "config-local.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -12,32 +12,21 @@
 #include "bulkhead/supervisor/disk.h"
 #include "bulkhead/supervisor/ulimits.h"
 
-#include "options.h"
-#include "overrides.h"
-#include "password.h"
-#include "pending_edits.h"
-#include "replicated_users.h"
-#include "resolve.h"
-#include "users.h"
-#include "users_save.h"
-
 enum { KEPT_BYTES_MAX = 512 }; /* in the log */
 
-struct task {
+struct file_job {
 	struct disk_job job;
-	struct supervisor *sup; /* for the event loop only */
+	struct node *node; /* for the event loop only */
 	enum config_files_action action;
 	config_files_fn done; /* NULL: it has been called */
-	struct options options;
 	/* Copies of the running configuration at first, and then what the files give. */
 	struct settings settings;
 	struct buf users;
-	struct settings
-		given; /* a copy of sup->node.given_settings, which CONFIG REWRITE updates */
+	struct settings given;  /* a copy of node->given_settings, which CONFIG REWRITE updates */
 	bool has_saved_default; /* CONFIG REWRITE: the ACL file gives the running default user */
 	bool has_new_note;      /* the default user was written, so its password record is void */
 	struct buf given_users; /* what the ACL file gives under `given`; empty: not read */
-	/* For a write: copies of sup->node.given_users and of the replicated users' history, the users
+	/* For a write: copies of node->given_users and of the replicated users' history, the users
 	 * to write, and the names of the edits that it keeps. */
 	struct buf base_users, history, written_users, kept;
 	struct buf error;
@@ -45,7 +34,7 @@ struct task {
 
 /* ---- on the disk thread --------------------------------------------------------------------- */
 
-static bool load_users(struct task *t)
+static bool load_users(struct file_job *t)
 {
 	const struct buf none = { 0 };
 
@@ -58,15 +47,8 @@ static bool load_users(struct task *t)
 	return users_load(&t->settings, NULL, &none, NULL, &t->users, &t->error);
 }
 
-static void wipe_and_free(struct buf *text)
-{
-	if (text->len > 0)
-		explicit_bzero(text->data, text->len);
-	buf_free(text);
-}
-
 /* Appends the users' lines for the file at `path`, which need not exist. */
-static void print_users(const struct task *t, const char *path, struct buf *out)
+static void print_users(const struct file_job *t, const char *path, struct buf *out)
 {
 	struct buf old = { 0 };
 
@@ -85,7 +67,7 @@ static bool may_have_edits(const char *path)
 
 /* Reads the users under the settings of the last load, since an edit of requirepass is kept as a
  * setting. A file with errors has no edits. */
-static void keep_user_edits(struct task *t, const char *source, const struct buf *lines)
+static void keep_user_edits(struct file_job *t, const char *source, const struct buf *lines)
 {
 	struct buf files = { 0 }, errors = { 0 };
 	struct settings given = t->given;
@@ -100,19 +82,19 @@ static void keep_user_edits(struct task *t, const char *source, const struct buf
 }
 
 /* Adds the configuration file's edits to `written` and t->written_users. */
-static bool keep_edits(struct task *t, struct settings *written, char reason[SETTINGS_REASON_MAX])
+static bool keep_edits(struct file_job *t, struct settings *written,
+		       char reason[SETTINGS_REASON_MAX])
 {
 	struct buf lines = { 0 }, errors = { 0 };
 	struct settings files;
 	bool fits = true;
 
-	if (may_have_edits(t->options.config_path) &&
-	    options_read(&t->options, &files, &lines, &errors)) {
+	if (may_have_edits(options_config_path()) && options_read(&files, &lines, &errors)) {
 		settings_resolve(&files);
 		ulimits_limit_maxclients(&files);
 		fits = pending_edits_keep_settings(&t->given, &files, written, &t->kept, reason);
 		if (!t->settings.aclfile[0])
-			keep_user_edits(t, t->options.config_path, &lines);
+			keep_user_edits(t, options_config_path(), &lines);
 	}
 	settings_wipe(&files);
 	wipe_and_free(&lines);
@@ -120,7 +102,7 @@ static bool keep_edits(struct task *t, struct settings *written, char reason[SET
 	return fits;
 }
 
-static bool save_users(struct task *t)
+static bool save_users(struct file_job *t)
 {
 	struct buf text = { 0 };
 
@@ -142,7 +124,7 @@ static bool save_users(struct task *t)
 /* Makes t->given what the configuration gives after CONFIG REWRITE. Options and variables override
  * the file, so their settings stay as they were last loaded: taking a value file's new password
  * here would hide that edit from the next reload. */
-static void update_given(struct task *t)
+static void update_given(struct file_job *t)
 {
 	struct settings next = t->settings;
 
@@ -157,11 +139,11 @@ static void update_given(struct task *t)
 
 /* Corrects t->given where the rewritten file does not give the running value, as for a setting that
  * is never saved. The next reload would take the difference for an edit. */
-static void verify_given(struct task *t, const struct settings *before)
+static void verify_given(struct file_job *t, const struct settings *before)
 {
 	struct buf lines = { 0 }, errors = { 0 };
 	struct settings read;
-	const bool is_read = options_read(&t->options, &read, &lines, &errors);
+	const bool is_read = options_read(&read, &lines, &errors);
 
 	for (enum settings_id id = 0; is_read && id < SETTINGS_COUNT; id++) {
 		if (config_differs(before, &t->given, id))
@@ -176,12 +158,12 @@ static void verify_given(struct task *t, const struct settings *before)
 enum saved_users { USERS_DIFFER, USERS_NEED_NOTE, USERS_SAME };
 
 /* Compares the users to write with those of the configuration file and the options. */
-static enum saved_users compare_users(struct task *t)
+static enum saved_users compare_users(struct file_job *t)
 {
-	const char *path = t->options.config_path;
+	const char *path = options_config_path();
 	struct buf lines = { 0 }, given = { 0 }, errors = { 0 };
 	struct settings scratch;
-	const bool is_same = options_read(&t->options, &scratch, &lines, &errors) &&
+	const bool is_same = options_read(&scratch, &lines, &errors) &&
 			     users_load(&t->given, path, &lines, NULL, &given, &errors) &&
 			     users_are_equal(&given, &t->written_users);
 	const bool needs_note =
@@ -198,7 +180,7 @@ static enum saved_users compare_users(struct task *t)
 
 /* Writes the default user to the ACL file if a start would otherwise not give it the new
  * requirepass as its only password. */
-static bool save_password(struct task *t)
+static bool save_password(struct file_job *t)
 {
 	const char *path = t->settings.aclfile;
 	struct buf old = { 0 }, text = { 0 }, given = { 0 }, wanted = { 0 };
@@ -231,7 +213,7 @@ static bool save_password(struct task *t)
 	return err == 0;
 }
 
-static bool rewrite_with_users(const struct task *t, const struct settings *written,
+static bool rewrite_with_users(const struct file_job *t, const struct settings *written,
 			       char reason[SETTINGS_REASON_MAX])
 {
 	struct buf users = { 0 };
@@ -242,15 +224,15 @@ static bool rewrite_with_users(const struct task *t, const struct settings *writ
 			 "move them to an aclfile");
 		return false;
 	}
-	print_users(t, t->options.config_path, &users);
+	print_users(t, options_config_path(), &users);
 	const bool is_written =
-		settings_rewrite_file(written, &users, t->options.config_path, reason);
+		settings_rewrite_file(written, &users, options_config_path(), reason);
 
 	buf_free(&users);
 	return is_written;
 }
 
-static bool write_file(struct task *t, const struct settings *written,
+static bool write_file(struct file_job *t, const struct settings *written,
 		       char reason[SETTINGS_REASON_MAX])
 {
 	const enum saved_users saved = t->settings.aclfile[0] ? USERS_SAME : compare_users(t);
@@ -259,10 +241,10 @@ static bool write_file(struct task *t, const struct settings *written,
 	/* Included users cannot be rewritten, which matters only if they have changed. */
 	return t->has_new_note ||
 	       (saved != USERS_DIFFER &&
-		settings_rewrite_file(written, NULL, t->options.config_path, reason));
+		settings_rewrite_file(written, NULL, options_config_path(), reason));
 }
 
-static bool rewrite(struct task *t)
+static bool rewrite(struct file_job *t)
 {
 	const bool has_new_password = strcmp(t->given.requirepass, t->settings.requirepass) != 0;
 	char reason[SETTINGS_REASON_MAX];
@@ -282,12 +264,12 @@ static bool rewrite(struct task *t)
 	return !t->settings.aclfile[0] || !has_new_password || save_password(t);
 }
 
-static bool perform(struct task *t)
+static bool perform(struct file_job *t)
 {
 	switch (t->action) {
 	case CONFIG_FILES_LOAD:
 		buf_clear(&t->users);
-		return options_load(&t->options, &t->settings, &t->users, &t->error);
+		return options_load(&t->settings, &t->users, &t->error);
 	case CONFIG_FILES_LOAD_USERS:
 		return load_users(t);
 	case CONFIG_FILES_REWRITE:
@@ -301,32 +283,32 @@ static bool perform(struct task *t)
 /* Returns 1 after a failure that t->error explains. */
 static int run(struct disk_job *job)
 {
-	return perform((struct task *)job) ? 0 : 1;
+	return perform((struct file_job *)job) ? 0 : 1;
 }
 
 /* ---- in the event loop ---------------------------------------------------------------------- */
 
-static bool is_write(const struct task *t)
+static bool is_write(const struct file_job *t)
 {
 	return t->action == CONFIG_FILES_REWRITE || t->action == CONFIG_FILES_SAVE_USERS;
 }
 
 /* Also after a timeout, because the files have changed. */
-static void note_written(const struct task *t)
+static void note_written(const struct file_job *t)
 {
-	struct supervisor *sup = t->sup;
+	struct node *node = t->node;
 
 	if (t->action == CONFIG_FILES_REWRITE)
-		sup->node.given_settings = t->given;
+		node->given_settings = t->given;
 	if (t->has_new_note)
-		sup->node.given_settings.password_record[0] = '\0';
-	if (t->action == CONFIG_FILES_SAVE_USERS || !sup->node.settings.aclfile[0])
-		users_copy(&sup->node.given_users, &t->users);
+		node->given_settings.password_record[0] = '\0';
+	if (t->action == CONFIG_FILES_SAVE_USERS || !node->settings.aclfile[0])
+		users_copy(&node->given_users, &t->users);
 	else if (t->has_saved_default)
-		(void)users_copy_default(&sup->node.given_users, &t->users);
+		(void)users_copy_default(&node->given_users, &t->users);
 	else if (t->given_users.len > 0)
-		(void)users_copy_passwords(&sup->node.given_users, &t->given_users);
-	overrides_save(sup);
+		(void)users_copy_passwords(&node->given_users, &t->given_users);
+	overrides_save(node);
 	if (t->kept.len > 0)
 		log_warn("the written file keeps edits that await a reload or a restart:%.*s",
 			 (int)MIN(t->kept.len, KEPT_BYTES_MAX), t->kept.data);
@@ -334,11 +316,10 @@ static void note_written(const struct task *t)
 
 static void on_timeout(struct disk_job *job)
 {
-	struct task *t = (struct task *)job;
+	struct file_job *t = (struct file_job *)job;
 
 	disk_cancel(t);
-	t->done(t->sup,
-		is_write(t) ? "the disk does not respond; the file may still be replaced later"
+	t->done(is_write(t) ? "the disk does not respond; the file may still be replaced later"
 			    : "the disk does not respond",
 		NULL);
 	t->done = NULL;
@@ -346,7 +327,7 @@ static void on_timeout(struct disk_job *job)
 
 static void on_done(struct disk_job *job, int result)
 {
-	struct task *t = (struct task *)job;
+	struct file_job *t = (struct file_job *)job;
 	const struct config_loaded loaded = { &t->settings, &t->users,
 					      t->given_users.len > 0 ? &t->given_users
 								     : &t->users };
@@ -357,7 +338,7 @@ static void on_done(struct disk_job *job, int result)
 	if (result == 0 && is_write(t))
 		note_written(t);
 	if (t->done)
-		t->done(t->sup, result != 0 ? t->error.data : NULL, &loaded);
+		t->done(result != 0 ? t->error.data : NULL, &loaded);
 	settings_wipe(&t->settings);
 	settings_wipe(&t->given);
 	buf_free(&t->users);
@@ -370,17 +351,17 @@ static void on_done(struct disk_job *job, int result)
 	mem_free(t);
 }
 
-static void prepare_write(struct task *t)
+static void prepare_write(struct file_job *t)
 {
-	const struct buf *history = replicated_users_history(t->sup);
+	const struct buf *history = replicated_users_history(t->node);
 
-	users_copy(&t->base_users, &t->sup->node.given_users);
+	users_copy(&t->base_users, &t->node->given_users);
 	users_copy(&t->written_users, &t->users);
 	if (history && history->len > 0)
 		buf_append(&t->history, history->data, history->len);
 }
 
-void config_files_run(struct supervisor *sup, enum config_files_action action, config_files_fn done)
+void config_files_run(struct node *node, enum config_files_action action, config_files_fn done)
 {
 	static const char *const whats[] = {
 		[CONFIG_FILES_LOAD] = "reading the configuration file",
@@ -388,7 +369,7 @@ void config_files_run(struct supervisor *sup, enum config_files_action action, c
 		[CONFIG_FILES_REWRITE] = "writing the configuration file",
 		[CONFIG_FILES_SAVE_USERS] = "writing the ACL file",
 	};
-	struct task *t = mem_calloc(1, sizeof(*t));
+	struct file_job *t = mem_calloc(1, sizeof(*t));
 
 	t->job = (struct disk_job){ .what = whats[action],
 				    .run = run,
@@ -396,15 +377,14 @@ void config_files_run(struct supervisor *sup, enum config_files_action action, c
 				    .timed_out = on_timeout,
 				    .timeout_ms = DISK_STALL_MS,
 				    .owner = t };
-	t->sup = sup;
+	t->node = node;
 	t->action = action;
 	t->done = done;
-	t->options = sup->options;
-	t->settings = sup->node.settings;
-	t->given = sup->node.given_settings;
+	t->settings = node->settings;
+	t->given = node->given_settings;
 	memcpy(t->settings.password_record, t->given.password_record,
 	       sizeof(t->given.password_record));
-	users_copy(&t->users, &sup->node.users);
+	users_copy(&t->users, &node->users);
 	if (is_write(t))
 		prepare_write(t);
 	disk_submit(DISK_CONFIG, &t->job);

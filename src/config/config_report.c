@@ -1,4 +1,4 @@
-#include "config_report.h"
+#include "config-local.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -7,16 +7,6 @@
 #include "bulkhead/base/json.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/command/acl.h"
-
-#include "admin/admin.h"
-#include "admin/audit_log.h"
-#include "certificates.h"
-#include "dropped_edits.h"
-#include "options.h"
-#include "password.h"
-#include "process/roles.h"
-#include "users.h"
-#include "users_text.h"
 
 #define MASK "(hidden)"
 #define ROW_FORMAT "%-36s %-12s %-16s %s\n"
@@ -75,13 +65,13 @@ static const char *configured_source(const struct settings *s, enum settings_id 
 	return s->is_auto[id] ? "auto" : "default";
 }
 
-static bool has_older_process(struct supervisor *sup, uint64_t since_ns)
+static bool has_older_process(const struct node *node, uint64_t since_ns)
 {
-	const struct slot *slot;
+	struct role_status process;
 
-	slots_each(slot, i, sup)
+	roles_each(process, i, node)
 	{
-		if (slot->is_granted && slot->spawned_ns < since_ns)
+		if (process.is_granted && process.spawned_ns < since_ns)
 			return true;
 	}
 	return false;
@@ -114,24 +104,23 @@ static void put_row(const struct row *row, bool is_json, struct buf *out)
 }
 
 /* The archiver reads these variables itself. */
-static void show_aws_endpoint(const struct supervisor *sup, struct row *row)
+static void show_aws_endpoint(struct row *row)
 {
-	const char *ignores =
-		options_variable(&sup->options, "AWS_IGNORE_CONFIGURED_ENDPOINT_URLS");
-	const char *url = options_variable(&sup->options, "AWS_ENDPOINT_URL_S3");
+	const char *ignores = options_variable("AWS_IGNORE_CONFIGURED_ENDPOINT_URLS");
+	const char *url = options_variable("AWS_ENDPOINT_URL_S3");
 
-	url = url ? url : options_variable(&sup->options, "AWS_ENDPOINT_URL");
+	url = url ? url : options_variable("AWS_ENDPOINT_URL");
 	if (!url || (ignores && strcasecmp(ignores, "true") == 0))
 		return;
 	row->value = strchr(url, '@') ? MASK : url;
 	row->source = "environment";
 }
 
-static void put_setting(struct supervisor *sup, const struct settings *files, enum settings_id id,
+static void put_setting(const struct node *node, const struct settings *files, enum settings_id id,
 			bool is_json, struct buf *out)
 {
 	char value[SETTINGS_VALUE_MAX], configured[SETTINGS_VALUE_MAX];
-	const struct settings *running = &sup->node.settings, *given = &sup->node.given_settings;
+	const struct settings *running = &node->settings, *given = &node->given_settings;
 	const bool is_immutable = settings_flags(id) & SETTING_IMMUTABLE;
 	const bool is_changed =
 		config_differs(given, running, id) || settings_differ(given, running, id);
@@ -144,16 +133,15 @@ static void put_setting(struct supervisor *sup, const struct settings *files, en
 	row.is[UNSAVED] = is_changed && !is_immutable;
 	row.is[OVERRIDDEN] = __builtin_popcount(given->sources[id]) + is_changed > 1;
 	if (id == SETTING_ID_archive_endpoint && !row.value[0])
-		show_aws_endpoint(sup, &row);
+		show_aws_endpoint(&row);
 	if (id == SETTING_ID_requirepass)
-		row.is[OVERRIDDEN] |=
-			password_is_ignored(&sup->node.given_users, given->requirepass);
+		row.is[OVERRIDDEN] |= password_is_ignored(&node->given_users, given->requirepass);
 	if (settings_differ(files, running, id)) {
 		row.configured = shown_value(files, id, configured);
 		row.is[is_immutable ? PENDING_RESTART : PENDING_RELOAD] =
 			settings_differ(files, given, id);
 	}
-	row.is[PENDING_RESTART] |= has_older_process(sup, changed_ns[id]);
+	row.is[PENDING_RESTART] |= has_older_process(node, changed_ns[id]);
 	put_row(&row, is_json, out);
 }
 
@@ -167,45 +155,45 @@ static bool lines_differ(const struct buf *a, const struct buf *b, const struct 
 	       memcmp(a->data + x.begin, b->data + y.begin, x.end - x.begin) != 0;
 }
 
-static const char *user_source(const struct supervisor *sup, const struct arg *name)
+static const char *user_source(const struct node *node, const struct arg *name)
 {
-	const struct settings *s = &sup->node.given_settings;
+	const struct settings *s = &node->given_settings;
 	struct buf implied = { 0 };
 	const bool is_implied = users_is_default(name) &&
 				!users_add_default(&implied, s->requirepass) &&
-				users_have_same_default(&implied, &sup->node.users);
+				users_have_same_default(&implied, &node->users);
 
 	buf_free(&implied);
 	if (config_replicates_users(s))
 		return "cluster";
-	if (lines_differ(&sup->node.given_users, &sup->node.users, name))
+	if (lines_differ(&node->given_users, &node->users, name))
 		return "command";
 	if (is_implied)
 		return configured_source(s, SETTING_ID_requirepass);
 	if (s->has_user_options)
-		return sup->options.config_path ? "file/option" : "option";
+		return options_config_path() ? "file/option" : "option";
 	return s->aclfile[0] ? "aclfile" : "file";
 }
 
-static void put_user(const struct supervisor *sup, const struct buf *files, const struct arg *name,
+static void put_user(const struct node *node, const struct buf *files, const struct arg *name,
 		     bool is_json, struct buf *out)
 {
 	char text[ACL_NAME_MAX + 1], value[64] = "absent";
-	const bool is_changed = lines_differ(&sup->node.given_users, &sup->node.users, name);
-	struct row row = { .name = text, .value = value, .source = user_source(sup, name) };
+	const bool is_changed = lines_differ(&node->given_users, &node->users, name);
+	struct row row = { .name = text, .value = value, .source = user_source(node, name) };
 	struct acl_user u;
 
 	snprintf(text, sizeof(text), "%.*s", (int)name->len, name->ptr);
-	if (users_parse(&sup->node.users, name, &u))
+	if (users_parse(&node->users, name, &u))
 		snprintf(value, sizeof(value), "%s %s", u.is_on ? "on" : "off",
 			 u.has_nopass           ? "nopass"
 			 : u.password_count > 0 ? MASK
 						: "resetpass");
 	acl_user_free(&u);
-	row.is[UNSAVED] = is_changed && !config_replicates_users(&sup->node.settings);
-	row.is[OVERRIDDEN] = is_changed && users_text_find(&sup->node.given_users, name).is_there;
-	row.is[PENDING_RELOAD] = lines_differ(files, &sup->node.given_users, name) &&
-				 lines_differ(files, &sup->node.users, name);
+	row.is[UNSAVED] = is_changed && !config_replicates_users(&node->settings);
+	row.is[OVERRIDDEN] = is_changed && users_text_find(&node->given_users, name).is_there;
+	row.is[PENDING_RELOAD] = lines_differ(files, &node->given_users, name) &&
+				 lines_differ(files, &node->users, name);
 	row.is[EDIT_DROPPED] = users_text_find(dropped_edits_users(), name).is_there;
 	put_row(&row, is_json, out);
 }
@@ -222,10 +210,10 @@ static void begin_table(const char *member, const char *title, bool is_json, str
 	buf_printf(out, ROW_FORMAT, title, "SOURCE", "STATE", "VALUE");
 }
 
-static void show(struct supervisor *sup, const struct config_preview *p, bool is_json,
+static void show(const struct node *node, const struct config_preview *p, bool is_json,
 		 struct buf *out)
 {
-	const struct config_view given = { &sup->node.given_settings, &sup->node.given_users };
+	const struct config_view given = { &node->given_settings, &node->given_users };
 	const struct config_view *files = p->files.settings ? &p->files : &given;
 	struct buf all = { 0 };
 	struct users_entry user;
@@ -236,14 +224,14 @@ static void show(struct supervisor *sup, const struct config_preview *p, bool is
 	}
 	begin_table("settings", "SETTING", is_json, out);
 	for (enum settings_id id = 0; id < SETTINGS_COUNT; id++)
-		put_setting(sup, files->settings, id, is_json, out);
+		put_setting(node, files->settings, id, is_json, out);
 	if (is_json)
 		json_end_rows(out);
 	begin_table("users", "USER", is_json, out);
 	users_copy(&all, files->users);
-	users_text_apply(&all, &sup->node.users);
+	users_text_apply(&all, &node->users);
 	for (size_t at = 0; users_text_next(&all, &at, &user);)
-		put_user(sup, files->users, &user.name, is_json, out);
+		put_user(node, files->users, &user.name, is_json, out);
 	if (is_json) {
 		json_end_rows(out);
 		json_end_document(out);
@@ -251,21 +239,20 @@ static void show(struct supervisor *sup, const struct config_preview *p, bool is
 	buf_free(&all);
 }
 
-static void list_changes(const struct supervisor *sup, const struct config_preview *p,
-			 struct buf *out)
+static void list_changes(const struct node *node, const struct config_preview *p, struct buf *out)
 {
 	char old[SETTINGS_VALUE_MAX], new[SETTINGS_VALUE_MAX];
 	struct users_entry user;
 
 	for (enum settings_id id = 0; id < SETTINGS_COUNT; id++) {
-		if (values_differ(&sup->node.settings, p->next, id))
+		if (values_differ(&node->settings, p->next, id))
 			buf_printf(out, "%s would change from '%s' to '%s'\n", settings_name(id),
-				   shown_value(&sup->node.settings, id, old),
+				   shown_value(&node->settings, id, old),
 				   shown_value(p->next, id, new));
 	}
 	for (size_t at = 0; users_text_next(p->patch, &at, &user);) {
 		const struct users_line line = users_text_find(p->patch, &user.name);
-		const bool exists = users_text_find(&sup->node.users, &user.name).is_there;
+		const bool exists = users_text_find(&node->users, &user.name).is_there;
 
 		buf_printf(out, "user %.*s would %s\n", (int)user.name.len, user.name.ptr,
 			   users_text_is_deletion(p->patch, &line) ? "be deleted"
@@ -280,23 +267,23 @@ static void list_changes(const struct supervisor *sup, const struct config_previ
 		buf_append_str(out, "no setting or user would change\n");
 }
 
-void config_report_send(struct admin_client *client, enum config_report report,
+void config_report_send(const struct node *node, struct admin_client *client, enum change_kind kind,
 			const struct config_preview *preview)
 {
 	struct buf text = { 0 };
 
-	if (report != CONFIG_DRY_RUN)
-		show(client->sup, preview, report == CONFIG_SHOW_JSON, &text);
+	if (kind != CHANGE_DRY_RUN)
+		show(node, preview, kind == CHANGE_SHOW_JSON, &text);
 	else if (!preview->error)
-		list_changes(client->sup, preview, &text);
+		list_changes(node, preview, &text);
 	admin_text(client, &text);
 	buf_free(&text);
-	if (preview->error && report != CONFIG_SHOW_JSON)
+	if (preview->error && kind != CHANGE_SHOW_JSON)
 		admin_err(client, "a reload would be refused:\n%s\n", preview->error);
-	else if (report == CONFIG_DRY_RUN && preview->warnings->len > 0)
+	else if (kind == CHANGE_DRY_RUN && preview->warnings->len > 0)
 		admin_err(client, "a reload would warn:\n%.*s", (int)preview->warnings->len,
 			  preview->warnings->data);
-	admin_end(client, report == CONFIG_DRY_RUN && preview->error);
+	admin_end(client, kind == CHANGE_DRY_RUN && preview->error);
 }
 
 void config_report_changes(const struct settings *old, const struct settings *next)
@@ -348,21 +335,21 @@ void config_report_audit(const char *cause, const struct settings *old, const st
 		audit_change(cause, "user", user.name.ptr, user.name.len);
 }
 
-/* The default user's line keeps a password, and jobs/follower_file.h keeps REPLICAOF NO ONE. */
+/* The default user's line keeps a password, and jobs/follower_file.c keeps REPLICAOF NO ONE. */
 static bool is_saved_elsewhere(const struct settings *s, enum settings_id id)
 {
 	return id == SETTING_ID_requirepass || (id == SETTING_ID_replicaof && !s->replicaof[0]);
 }
 
-const char *config_report_unsaved(const struct supervisor *sup, char reason[SETTINGS_REASON_MAX])
+const char *config_report_unsaved(const struct node *node, char reason[SETTINGS_REASON_MAX])
 {
 	struct buf names = { 0 };
 
 	for (enum settings_id id = 0; id < SETTINGS_COUNT; id++) {
-		if (config_is_overridden(&sup->node.given_settings, &sup->node.settings, id) &&
-		    !is_saved_elsewhere(&sup->node.settings, id))
+		if (config_is_overridden(&node->given_settings, &node->settings, id) &&
+		    !is_saved_elsewhere(&node->settings, id))
 			buf_printf(&names, " %s (%s)", settings_name(id),
-				   configured_source(&sup->node.given_settings, id));
+				   configured_source(&node->given_settings, id));
 	}
 	if (names.len == 0)
 		return NULL;

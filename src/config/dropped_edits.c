@@ -6,15 +6,12 @@
  * Invariant: a dropped edit is reported, also after a restart, until it is in force or the
  * configuration no longer has it. Nothing here affects the users.
  */
-#include "dropped_edits.h"
+#include "config-local.h"
 
 #include <string.h>
 
 #include "bulkhead/base/io.h"
 #include "bulkhead/supervisor/state_file.h"
-
-#include "users.h"
-#include "users_wait.h"
 
 #define FILE_NAME "bulkhead.edits"
 
@@ -58,14 +55,14 @@ static bool is_well_formed(const struct buf *text)
 	return true;
 }
 
-void dropped_edits_open(const struct supervisor *sup, bool has_saved_users)
+void dropped_edits_open(const struct node *node, bool has_saved_users)
 {
 	struct buf text = { 0 };
 
 	(void)io_read_file(FILE_NAME, 2 * ACL_TEXT_MAX, &text);
 	if (has_saved_users && is_well_formed(&text))
 		keep_lines(&dropped, &text);
-	else if (text.len > 0 && !sup->node.is_dir_read_only)
+	else if (text.len > 0 && !node->is_dir_read_only)
 		state_file_save(&file, "", 0);
 	buf_free(&text);
 }
@@ -82,20 +79,14 @@ void dropped_edits_supersede(const struct buf *patch)
 	}
 }
 
-static enum edit_gap gap_from(const struct supervisor *sup, const struct buf *base,
+static enum edit_gap gap_from(const struct node *node, const struct buf *base,
 			      const struct arg *name)
 {
-	const struct user_edit edit = { .name = *name,
-					.base = base,
-					.running = &sup->node.users,
-					.files = &sup->node.given_users };
+	const struct user_edit edit = {
+		.name = *name, .base = base, .running = &node->users, .files = &node->given_users
+	};
 
 	return resolve_user_gap(&edit);
-}
-
-enum edit_gap dropped_edits_gap(const struct supervisor *sup, const struct arg *name)
-{
-	return gap_from(sup, &dropped, name);
 }
 
 /* A new node takes the users of the cluster that it joins. An operator who replaces nodes in order
@@ -115,29 +106,29 @@ static void put_without_passwords(const struct buf *users, struct buf *patch)
 	}
 }
 
-void dropped_edits_review(const struct supervisor *sup, const struct buf *base)
+void dropped_edits_review(const struct node *node, const struct buf *base)
 {
-	const bool may_be_dropped_later = users_wait_state(sup) != USER_SOURCES_ALL;
+	const bool may_be_dropped_later = users_wait_state(node) != USER_SOURCES_ALL;
 	struct buf all = { 0 }, edits = { 0 }, before = dropped;
 	struct users_entry user;
 
 	if (base && base->len > 0)
-		users_text_diff(&sup->node.given_users, base, &edits);
+		users_text_diff(&node->given_users, base, &edits);
 	else if (base)
-		put_without_passwords(&sup->node.given_users, &edits);
+		put_without_passwords(&node->given_users, &edits);
 	keep_lines(&all, &dropped);
 	keep_lines(&all, &applied);
 	keep_lines(&all, &edits);
 	dropped = (struct buf){ 0 };
 	buf_free(&applied);
 	for (size_t at = 0; users_text_next(&all, &at, &user);) {
-		if (gap_from(sup, &all, &user.name) != GAP_NONE)
+		if (gap_from(node, &all, &user.name) != GAP_NONE)
 			keep_line(&dropped, &user);
 		else if (may_be_dropped_later)
 			keep_line(&applied, &user);
 	}
 	if (before.len + dropped.len > 0 && !users_are_equal(&before, &dropped) &&
-	    !sup->node.is_dir_read_only)
+	    !node->is_dir_read_only)
 		state_file_save(&file, dropped.data, dropped.len);
 	buf_free(&all);
 	buf_free(&edits);
@@ -147,4 +138,30 @@ void dropped_edits_review(const struct supervisor *sup, const struct buf *base)
 const struct buf *dropped_edits_users(void)
 {
 	return &dropped;
+}
+
+static void report_gap(const struct node *node, enum edit_gap gap, struct health *h)
+{
+	struct buf names = { 0 };
+	struct users_entry user;
+
+	for (size_t at = 0; users_text_next(&dropped, &at, &user);) {
+		if (gap_from(node, &dropped, &user.name) == gap)
+			buf_printf(&names, "%s%.*s", names.len > 0 ? ", " : "", (int)user.name.len,
+				   user.name.ptr);
+	}
+	buf_append(&names, "", 1);
+	if (names.len > 1)
+		health_add(h, HEALTH_EDIT_DROPPED, names.data,
+			   "an edit of the configured users is not in force; %s",
+			   resolve_user_advice(gap));
+	buf_free(&names);
+}
+
+void dropped_edits_check_health(const struct node *node, struct health *h)
+{
+	if (password_is_ignored(&node->given_users, node->given_settings.requirepass))
+		health_add(h, HEALTH_EDIT_DROPPED, "", PASSWORD_IGNORED);
+	for (enum edit_gap gap = GAP_NONE + 1; gap < GAP__COUNT; gap++)
+		report_gap(node, gap, h);
 }

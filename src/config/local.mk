@@ -1,47 +1,34 @@
 # config: settings and users. Part of bulkheadd.
 src_supervisor_libsupervisor_a_SOURCES += \
+	include/bulkhead/config/changes.h \
+	include/bulkhead/config/members.h \
+	include/bulkhead/config/start.h \
+	include/bulkhead/config/upgrade.h \
 	src/config/certificates.c \
-	src/config/certificates.h \
+	src/config/cluster_secret.c \
+	src/config/config-local.h \
 	src/config/config_files.c \
-	src/config/config_files.h \
 	src/config/config_report.c \
-	src/config/config_report.h \
 	src/config/dropped_edits.c \
-	src/config/dropped_edits.h \
 	src/config/options.c \
-	src/config/options.h \
 	src/config/overrides.c \
-	src/config/overrides.h \
 	src/config/password.c \
-	src/config/password.h \
 	src/config/pending_edits.c \
-	src/config/pending_edits.h \
+	src/config/profile.c \
 	src/config/replicated_users.c \
-	src/config/replicated_users.h \
 	src/config/resolve.c \
-	src/config/resolve.h \
 	src/config/resolve_user.c \
-	src/config/resolve_user.h \
 	src/config/secret_files.c \
-	src/config/secret_files.h \
-	src/config/settings_blob.c \
-	src/config/settings_blob.h \
+	src/config/settings_send.c \
 	src/config/settings_sync.c \
-	src/config/settings_sync.h \
+	src/config/upgrade_edits.c \
+	src/config/users-local.h \
 	src/config/users.c \
-	src/config/users.h \
 	src/config/users_change.c \
 	src/config/users_default.c \
-	src/config/users_default.h \
 	src/config/users_file.c \
-	src/config/users_file.h \
 	src/config/users_merge.c \
-	src/config/users_merge.h \
 	src/config/users_save.c \
-	src/config/users_save.h \
 	src/config/users_text.c \
-	src/config/users_text.h \
 	src/config/users_version.c \
-	src/config/users_version.h \
-	src/config/users_wait.c \
-	src/config/users_wait.h
+	src/config/users_wait.c

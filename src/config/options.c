@@ -1,4 +1,4 @@
-#include "options.h"
+#include "config-local.h"
 
 #include <errno.h>
 #include <libgen.h>
@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -18,13 +19,20 @@
 #include "bulkhead/command/table.h"
 #include "bulkhead/supervisor/ulimits.h"
 
-#include "password.h"
-#include "upgrade/check.h"
-#include "users.h"
-
 #ifndef PACKAGE_VERSION
 #define PACKAGE_VERSION "unversioned"
 #endif
+
+/* Constant after options_parse(), so the disk's threads may read it. */
+static struct {
+	int argc;
+	char *const *argv;
+	char *const *environment; /* as it was at the start */
+	const char *start_dir;
+	const char *config_path; /* NULL: none; absolute */
+	bool has_other_files;    /* variables or options name files that hold settings */
+	enum options_mode mode;
+} options;
 
 static _Noreturn void print_help(void)
 {
@@ -105,17 +113,17 @@ static _Noreturn void refuse_argument(const char *argument, int position)
 	      (int)strcspn(argument, "=: \t"), argument);
 }
 
-void options_parse(struct options *options, int argc, char *const *argv)
+enum options_mode options_parse(int argc, char *const *argv, void (*on_upgrade_check)(void))
 {
 	char reason[SETTINGS_REASON_MAX];
 
-	*options = (struct options){ .argc = argc,
-				     .argv = argv,
-				     .environment = settings_copy_environment(),
-				     .start_dir = getcwd(NULL, 0) };
-	if (!options->start_dir)
-		options->start_dir = ".";
-	options->has_other_files = settings_environment_has_files(options->environment);
+	options.argc = argc;
+	options.argv = argv;
+	options.environment = settings_copy_environment();
+	options.start_dir = getcwd(NULL, 0);
+	if (!options.start_dir)
+		options.start_dir = ".";
+	options.has_other_files = settings_environment_has_files(options.environment);
 	for (int i = 1; i < argc; i++) {
 		const char *value;
 		int took;
@@ -125,23 +133,23 @@ void options_parse(struct options *options, int argc, char *const *argv)
 		if (strcmp(argv[i], "--version") == 0 || strcmp(argv[i], "-v") == 0)
 			print_version();
 		if (strcmp(argv[i], "--check") == 0) {
-			options->is_check_only = true;
+			options.mode = MAX(options.mode, OPTIONS_CHECK);
 			continue;
 		}
 		if (strcmp(argv[i], UPGRADE_CHECK_OPTION) == 0) {
-			options->is_check_only = options->is_upgrade_check = true;
-			upgrade_check_begin();
+			options.mode = OPTIONS_CHECK_UPGRADE;
+			on_upgrade_check();
 			continue;
 		}
 		/* Later, a stray word is more likely part of a password than a file's name. */
-		if (argv[i][0] != '-' && i == 1 + options->is_check_only)
+		if (argv[i][0] != '-' && i == 1 + (options.mode != OPTIONS_RUN))
 			value = argv[i];
 		else
 			value = option_value("--config", argc, argv, &i);
 		if (value) {
-			if (options->config_path)
+			if (options.config_path)
 				fatal(EX_USAGE, "only one configuration file may be given");
-			options->config_path = absolute_path(value);
+			options.config_path = absolute_path(value);
 			continue;
 		}
 		took = settings_apply_option(NULL, NULL, argc, argv, i, reason);
@@ -149,28 +157,37 @@ void options_parse(struct options *options, int argc, char *const *argv)
 			refuse_argument(argv[i], i);
 		if (took < 0)
 			fatal(EX_USAGE, "%s", reason);
-		options->has_other_files |= settings_option_is_include(argv[i]);
+		options.has_other_files |= settings_option_is_include(argv[i]);
 		i += took - 1;
 	}
+	return options.mode;
 }
 
-static bool apply_command_line(const struct options *options, struct settings *s, struct buf *users,
-			       struct buf *errors)
+const char *options_config_path(void)
 {
-	const struct settings_option_scope scope = { .dir = options->start_dir, .users = users };
+	return options.config_path;
+}
+
+bool options_have_files(void)
+{
+	return options.config_path || options.has_other_files;
+}
+
+static bool apply_command_line(struct settings *s, struct buf *users, struct buf *errors)
+{
+	const struct settings_option_scope scope = { .dir = options.start_dir, .users = users };
 	char reason[SETTINGS_REASON_MAX];
 	bool is_good = true;
 
-	for (int i = 1; i < options->argc; i++) {
-		int took =
-			settings_apply_option(s, &scope, options->argc, options->argv, i, reason);
+	for (int i = 1; i < options.argc; i++) {
+		int took = settings_apply_option(s, &scope, options.argc, options.argv, i, reason);
 
 		if (took > 0) {
 			i += took - 1;
 		} else if (took < 0) {
 			buf_printf(errors, "command line: %s\n", reason);
 			is_good = false;
-		} else if (strcmp(options->argv[i], "--config") == 0) {
+		} else if (strcmp(options.argv[i], "--config") == 0) {
 			i++;
 		}
 	}
@@ -190,22 +207,21 @@ static bool fits_together(const struct settings *s, struct buf *errors)
 	return blamed < 0;
 }
 
-static bool apply_sentinel_file(const struct options *options, struct settings *s,
-				bool is_named_in_file, struct buf *errors)
+static bool apply_sentinel_file(struct settings *s, bool is_named_in_file, struct buf *errors)
 {
 	char path[PATH_MAX];
 
-	if (!options->config_path || !is_named_in_file)
-		return settings_apply_sentinel_file(s, options->start_dir, errors);
-	snprintf(path, sizeof(path), "%s", options->config_path);
+	if (!options.config_path || !is_named_in_file)
+		return settings_apply_sentinel_file(s, options.start_dir, errors);
+	snprintf(path, sizeof(path), "%s", options.config_path);
 	return settings_apply_sentinel_file(s, dirname(path), errors);
 }
 
-const char *options_variable(const struct options *options, const char *name)
+const char *options_variable(const char *name)
 {
 	const size_t len = strlen(name);
 
-	for (char *const *v = options->environment; *v; v++) {
+	for (char *const *v = options.environment; *v; v++) {
 		if (strncmp(*v, name, len) == 0 && (*v)[len] == '=' && (*v)[len + 1] != '\0')
 			return *v + len + 1;
 	}
@@ -213,11 +229,11 @@ const char *options_variable(const struct options *options, const char *name)
 }
 
 /* For CONFIG GET. The archiver reads and validates these variables itself. */
-static void take_aws_region(const struct options *options, struct settings *s)
+static void take_aws_region(struct settings *s)
 {
-	const char *region = options_variable(options, "AWS_REGION");
+	const char *region = options_variable("AWS_REGION");
 
-	region = region ? region : options_variable(options, "AWS_DEFAULT_REGION");
+	region = region ? region : options_variable("AWS_DEFAULT_REGION");
 	if (!region)
 		return;
 	memset(s->archive_region, 0, sizeof(s->archive_region));
@@ -225,42 +241,39 @@ static void take_aws_region(const struct options *options, struct settings *s)
 	s->sources[SETTING_ID_archive_region] |= SETTING_FROM_ENVIRONMENT;
 }
 
-bool options_read(const struct options *options, struct settings *s, struct buf *lines,
-		  struct buf *errors)
+bool options_read(struct settings *s, struct buf *lines, struct buf *errors)
 {
 	char sentinel_config[sizeof(s->sentinel_config)];
 	bool is_good = true;
 
 	settings_init_defaults(s);
 	s->reading = SETTING_FROM_FILE;
-	if (options->config_path)
-		is_good = settings_parse_file(s, options->config_path, lines, errors);
+	if (options.config_path)
+		is_good = settings_parse_file(s, options.config_path, lines, errors);
 	/* A file in our own format was written for our defaults, whatever the options are. */
-	if (options->config_path && !s->is_from_redis)
+	if (options.config_path && !s->is_from_redis)
 		s->is_given[SETTING_ID_appendonly] = s->is_given[SETTING_ID_bind] = true;
 	memcpy(sentinel_config, s->sentinel_config, sizeof(sentinel_config));
 	s->reading = SETTING_FROM_ENVIRONMENT;
-	is_good &= settings_apply_environment(s, options->environment, options->start_dir, errors);
+	is_good &= settings_apply_environment(s, options.environment, options.start_dir, errors);
 	s->reading = SETTING_FROM_OPTION;
-	is_good &= apply_command_line(options, s, lines, errors);
+	is_good &= apply_command_line(s, lines, errors);
 	s->reading = 0;
 	if (!s->is_given[SETTING_ID_archive_region])
-		take_aws_region(options, s);
+		take_aws_region(s);
 	return is_good &&
-	       apply_sentinel_file(options, s, strcmp(sentinel_config, s->sentinel_config) == 0,
-				   errors);
+	       apply_sentinel_file(s, strcmp(sentinel_config, s->sentinel_config) == 0, errors);
 }
 
 /* Whoever only checks the configuration may have no access to the data directory. */
-static bool read_password_record(const struct options *options, struct settings *s,
-				 struct buf *errors)
+static bool read_password_record(const char *dir, struct settings *s, struct buf *errors)
 {
 	char path[PATH_MAX];
 	struct buf text = { 0 };
 
-	snprintf(path, sizeof(path), "%s/" PASSWORD_RECORD_NAME, options->is_in_dir ? "." : s->dir);
+	snprintf(path, sizeof(path), "%s/" PASSWORD_RECORD_NAME, dir ? dir : ".");
 	const int err = io_read_file(path, sizeof(s->password_record) - 1, &text);
-	const bool is_good = err == 0 || options->is_check_only || access(path, F_OK) != 0;
+	const bool is_good = err == 0 || options.mode != OPTIONS_RUN || access(path, F_OK) != 0;
 
 	if (text.len > 0)
 		memcpy(s->password_record, text.data, text.len);
@@ -270,41 +283,69 @@ static bool read_password_record(const struct options *options, struct settings 
 	return is_good;
 }
 
-bool options_load(const struct options *options, struct settings *out, struct buf *users,
-		  struct buf *errors)
+/* Before the process has entered the data directory, relative names need its path. */
+static bool load(bool is_in_dir, struct settings *out, struct buf *users, struct buf *errors)
 {
 	struct settings s;
 	struct buf lines = { 0 };
-	bool is_good = options_read(options, &s, &lines, errors);
+	bool is_good = options_read(&s, &lines, errors);
+	const char *dir = is_in_dir ? NULL : s.dir;
 
 	if (is_good) {
 		settings_resolve(&s);
 		ulimits_lower_maxclients(&s);
-		is_good = fits_together(&s, errors) && read_password_record(options, &s, errors);
+		is_good = fits_together(&s, errors) && read_password_record(dir, &s, errors);
 	}
 	if (is_good)
-		is_good = users_load(&s, options->config_path, &lines,
-				     options->is_in_dir ? NULL : s.dir, users, errors);
-	if (lines.len > 0)
-		explicit_bzero(lines.data, lines.len);
-	buf_free(&lines);
+		is_good = users_load(&s, options.config_path, &lines, dir, users, errors);
+	wipe_and_free(&lines);
 	if (is_good)
 		*out = s;
 	settings_wipe(&s);
 	return is_good;
 }
 
+bool options_load(struct settings *out, struct buf *users, struct buf *errors)
+{
+	return load(true, out, users, errors);
+}
+
+void options_load_first(struct node *node)
+{
+	struct buf errors = { 0 };
+
+	if (!load(false, &node->settings, &node->users, &errors)) {
+		options_log_errors(&errors);
+		fatal(EX_CONFIG, "invalid configuration");
+	}
+	buf_free(&errors);
+	node->given_settings = node->settings;
+	users_copy(&node->given_users, &node->users);
+}
+
+void options_warn(const struct node *node)
+{
+	const struct settings *s = &node->settings;
+	/* Whoever wrote these for redis-server expects its default, which is every address. */
+	const bool is_for_redis = s->is_from_redis || s->is_given[SETTING_ID_save] ||
+				  s->is_given[SETTING_ID_protected_mode];
+
+	if (password_is_ignored(&node->users, s->requirepass))
+		log_warn(PASSWORD_IGNORED);
+	if (is_for_redis && !s->is_given[SETTING_ID_bind] && (s->port != 0 || s->tls_port != 0))
+		log_info("bind is not set: listening on 127.0.0.1 only, where Redis listens on "
+			 "every address. For clients on other hosts or outside a container, set "
+			 "bind * -::*");
+	settings_warn_ineffective(NULL, s);
+}
+
 void options_log_errors(const struct buf *errors)
 {
-	const char *at = errors->data, *end = at + errors->len;
+	const char *at = errors->data;
+	struct text_line line;
 
-	while (at && at < end) {
-		const char *newline = memchr(at, '\n', (size_t)(end - at));
-		size_t n = (size_t)((newline ? newline : end) - at);
-
-		log_error("%.*s", (int)n, at);
-		at += n + 1;
-	}
+	while (at && lines_next(&at, errors->data + errors->len, &line))
+		log_error("%.*s", (int)line.len, line.start);
 }
 
 void options_log_warnings(const struct buf *warnings)

@@ -1,31 +1,28 @@
 /*
- * The file exists only while the running configuration differs from the files. It holds the two
- * older inputs of the resolver (resolve.h): the overridden settings, and all users.
+ * DIR/bulkhead.overrides keeps run-time changes across a crash of the supervisor (ADR 31). It exists
+ * only while the running configuration differs from the files, and holds the two older inputs of
+ * the resolver (resolve.c): the overridden settings, and all users.
  *
  *   bulkhead-overrides 1
- *   base maxmemory auto
  *   base user default on nopass ...
- *   running maxmemory 1000000
- *   running user default on nopass ...
  *   end
- *
- * A secret that has been replaced is needed only to notice an edit, so the file has its SHA-256.
- * It is in a line that the next one overrides, because earlier releases know no third label:
- *
- *   running requirepass replaced-sha256:5e884898...
- *   running requirepass the-new-one
- *
- * With many users, the file has a second form, which earlier releases cannot read. Records follow
- * the first part, and that part has no running users: they begin as those of the base. A record has
- * all overridden settings, the users that have changed, and its CRC-32C. Each change appends one,
- * until the file has doubled. An incomplete last record was never acknowledged, and is ignored.
- *
  *   base maxmemory auto
  *   running maxmemory 2000000
  *   running user bob deleted
  *   end 1c291ca3
+ *
+ * The first part has the users of the base, and records follow it. A record has all overridden
+ * settings, the users that have changed, and its CRC-32C. With many users, each change appends one,
+ * until the file has doubled. An incomplete last record was never acknowledged, and is ignored.
+ * The file of an earlier release may have no record, and everything in its first part.
+ *
+ * A secret that has been replaced is needed only to notice an edit, so the file has its SHA-256,
+ * in a line that the next one overrides:
+ *
+ *   running requirepass replaced-sha256:5e884898...
+ *   running requirepass the-new-one
  */
-#include "overrides.h"
+#include "config-local.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -43,13 +40,6 @@
 #include "bulkhead/supervisor/state_file.h"
 #include "bulkhead/supervisor/ulimits.h"
 
-#include "options.h"
-#include "password.h"
-#include "resolve.h"
-#include "users.h"
-#include "users_file.h"
-#include "users_text.h"
-
 #define FILE_NAME "bulkhead.overrides"
 #define FIRST_LINE "bulkhead-overrides 1"
 #define LAST_LINE "end\n"
@@ -57,7 +47,7 @@
 #define RECORD_END "end %08" PRIx32 "\n"
 
 enum { FILE_BYTES_MAX = 6 * (ACL_TEXT_MAX + SETTINGS_FILE_MAX) };
-enum { MANY_USERS_BYTES = 8 << 10, RECORD_END_BYTES = sizeof("end 01234567\n") - 1 };
+enum { APPEND_FROM_BYTES = 4 << 10, RECORD_END_BYTES = sizeof("end 01234567\n") - 1 };
 
 struct side {
 	struct settings settings;
@@ -65,26 +55,19 @@ struct side {
 	struct buf patch_lines; /* of the records, in their order */
 };
 
-static void wipe_and_free(struct buf *text)
+static void list_changes(const struct node *node, struct buf *names)
 {
-	if (text->len > 0)
-		explicit_bzero(text->data, text->len);
-	buf_free(text);
-}
-
-static void list_changes(const struct supervisor *sup, struct buf *names)
-{
-	const struct config_view base = { &sup->node.given_settings, &sup->node.given_users };
-	const struct config_view running = { &sup->node.settings, &sup->node.users };
+	const struct config_view base = { &node->given_settings, &node->given_users };
+	const struct config_view running = { &node->settings, &node->users };
 
 	config_list_changes(&base, &running, names);
 }
 
-static void log_changes(const struct supervisor *sup, const char *event)
+static void log_changes(const struct node *node, const char *event)
 {
 	struct buf names = { 0 };
 
-	list_changes(sup, &names);
+	list_changes(node, &names);
 	if (names.len > 0)
 		log_warn("%s run-time changes not saved by CONFIG REWRITE or ACL SAVE:%.*s", event,
 			 (int)names.len, names.data);
@@ -109,31 +92,50 @@ static struct replaced replaced_of(const struct settings *s, enum settings_id id
 
 /* ---- writing -------------------------------------------------------------------------------- */
 
-static void encode_side(const struct supervisor *sup, const char *label, const struct settings *s,
-			const struct buf *users, struct buf *out)
+static void encode_users(const char *label, const struct buf *users, struct buf *out)
 {
-	char scratch[SETTINGS_VALUE_MAX];
-
-	for (enum settings_id id = 0; id < SETTINGS_COUNT; id++) {
-		if (!config_is_overridden(&sup->node.given_settings, &sup->node.settings, id))
-			continue;
-		if (s == &sup->node.given_settings && (settings_flags(id) & SETTING_SENSITIVE) &&
-		    settings_get(s, id, scratch) > 0)
-			buf_printf(out, "running %s %s\n", settings_name(id),
-				   replaced_of(s, id).text);
-		else
-			buf_printf(out, "%s %s %s\n", label, settings_name(id),
-				   config_value(s, id, scratch));
-	}
-	explicit_bzero(scratch, sizeof(scratch));
-	for (size_t at = 0, len; users && at < users->len; at += len) {
+	for (size_t at = 0, len; at < users->len; at += len) {
 		const char *line = users->data + at;
 
 		len = (size_t)((const char *)memchr(line, '\n', users->len - at) - line) + 1;
 		buf_append_str(out, label);
-		buf_append(out, " ", 1);
 		buf_append(out, line, len);
 	}
+}
+
+static void encode_record(const struct node *node, const struct buf *patch, struct buf *out)
+{
+	const struct settings *base = &node->given_settings;
+	const size_t begin = out->len;
+	char scratch[SETTINGS_VALUE_MAX];
+
+	for (enum settings_id id = 0; id < SETTINGS_COUNT; id++) {
+		const char *name = settings_name(id);
+
+		if (!config_is_overridden(base, &node->settings, id))
+			continue;
+		if ((settings_flags(id) & SETTING_SENSITIVE) && settings_get(base, id, scratch) > 0)
+			buf_printf(out, "running %s %s\n", name, replaced_of(base, id).text);
+		else
+			buf_printf(out, "base %s %s\n", name, config_value(base, id, scratch));
+		buf_printf(out, "running %s %s\n", name,
+			   config_value(&node->settings, id, scratch));
+	}
+	explicit_bzero(scratch, sizeof(scratch));
+	encode_users("running ", patch, out);
+	buf_printf(out, RECORD_END, crc32c(0, out->data + begin, out->len - begin));
+}
+
+static void encode(const struct node *node, struct buf *out)
+{
+	struct buf patch = { 0 };
+
+	buf_append_str(out, FIRST_LINE "\n");
+	encode_users("base ", &node->given_users, out);
+	buf_append_str(out, LAST_LINE);
+	users_text_diff(&node->given_users, &node->users, &patch);
+	encode_record(node, &patch, out);
+	buf_free(&patch);
 }
 
 static bool has_text(const struct buf *text)
@@ -146,25 +148,34 @@ static bool has_text(const struct buf *text)
 	return is_same;
 }
 
-static int failure; /* of the last write */
+static const char *data_dir; /* NULL before the first write */
+static int failure;          /* of the last write */
 
 const char *overrides_failure(void)
 {
 	return failure != 0 ? strerror(-failure) : NULL;
 }
 
+void overrides_check_health(const struct node *node, struct health *h)
+{
+	(void)node;
+	if (failure != 0)
+		health_add(h, HEALTH_OVERRIDES_UNSAVED, strerror(-failure),
+			   OVERRIDES_UNSAVED "; " OVERRIDES_ADVICE);
+}
+
 static void on_saved(void *arg, int err)
 {
 	const bool is_failing = failure != 0;
-	const struct supervisor *sup = arg;
 
+	(void)arg;
 	if (err != 0 && !is_failing)
 		log_warn("cannot update %s/" FILE_NAME
 			 ": %s; until a retry succeeds, a crash loses "
 			 "the latest run-time changes of settings, passwords and users",
-			 sup->node.dir, strerror(-err));
+			 data_dir, strerror(-err));
 	else if (err == 0 && is_failing)
-		log_info("%s/" FILE_NAME " is up to date again", sup->node.dir);
+		log_info("%s/" FILE_NAME " is up to date again", data_dir);
 	failure = err;
 }
 
@@ -175,116 +186,77 @@ static struct state_file file = { .name = FILE_NAME,
 static struct state_file password_file = STATE_FILE_LOGGED(password_file, PASSWORD_RECORD_NAME);
 static bool has_password_file;
 
-static size_t replaced_bytes; /* its length when it was last replaced; 0: it is in the first form */
+static size_t replaced_bytes; /* its length when it was last replaced */
 
-static int remove_file(const struct supervisor *sup)
+static int remove_file(const struct node *node)
 {
 	if (unlink(FILE_NAME) != 0)
 		return errno == ENOENT ? 0 : -errno;
-	return fsync(sup->node.dir_fd) == 0 ? 0 : -errno;
+	return fsync(node->dir_fd) == 0 ? 0 : -errno;
 }
 
-static bool has_changes(const struct supervisor *sup)
+static bool has_changes(const struct node *node)
 {
 	struct buf names = { 0 };
 
-	list_changes(sup, &names);
+	list_changes(node, &names);
 	const bool has_any = names.len > 0;
 
 	buf_free(&names);
 	return has_any;
 }
 
-static void encode_record(const struct supervisor *sup, const struct buf *patch, struct buf *out)
+static void save_password_record(const char *record)
 {
-	const size_t begin = out->len;
-
-	encode_side(sup, "base", &sup->node.given_settings, NULL, out);
-	encode_side(sup, "running", &sup->node.settings, patch, out);
-	buf_printf(out, RECORD_END, crc32c(0, out->data + begin, out->len - begin));
+	if (record[0] || has_password_file)
+		state_file_save(&password_file, record, strlen(record));
+	has_password_file = record[0] != '\0';
 }
 
-static void encode(const struct supervisor *sup, bool has_records, struct buf *out)
-{
-	struct buf patch = { 0 };
-
-	buf_append_str(out, FIRST_LINE "\n");
-	encode_side(sup, "base", &sup->node.given_settings, &sup->node.given_users, out);
-	encode_side(sup, "running", &sup->node.settings, has_records ? NULL : &sup->node.users,
-		    out);
-	buf_append_str(out, LAST_LINE);
-	if (!has_records)
-		return;
-	users_text_diff(&sup->node.given_users, &sup->node.users, &patch);
-	encode_record(sup, &patch, out);
-	buf_free(&patch);
-}
-
-static void replace(struct supervisor *sup, bool has_records)
+void overrides_save(const struct node *node)
 {
 	/* Clients wait for this start, and the predecessor has synced the file. */
-	const bool is_upgrade = fdstore_is_from_upgrade() && !file.arg;
+	const bool is_upgrade = fdstore_is_from_upgrade() && !data_dir;
 	struct buf text = { 0 };
 
-	if (sup->node.is_dir_read_only)
+	if (node->is_dir_read_only)
 		return;
-	file.arg = sup;
-	if (has_changes(sup))
-		encode(sup, has_records, &text);
-	replaced_bytes = has_records ? text.len : 0;
+	data_dir = node->dir;
+	save_password_record(node->given_settings.password_record);
+	if (has_changes(node))
+		encode(node, &text);
+	replaced_bytes = text.len;
 	if (!is_upgrade || text.len == 0 || !has_text(&text))
 		state_file_take(&file, &text);
 	wipe_and_free(&text);
 }
 
-static void save_password_record(const struct supervisor *sup)
-{
-	const char *record = sup->node.given_settings.password_record;
-
-	if (!sup->node.is_dir_read_only && (record[0] || has_password_file))
-		state_file_save(&password_file, record, strlen(record));
-	has_password_file = record[0] != '\0';
-}
-
-void overrides_save(struct supervisor *sup)
-{
-	save_password_record(sup);
-	replace(sup,
-		file.arg && sup->node.given_users.len + sup->node.users.len >= MANY_USERS_BYTES);
-}
-
-void overrides_save_change(struct supervisor *sup, const struct buf *patch)
+void overrides_save_change(const struct node *node, const struct buf *patch)
 {
 	const size_t saved = state_file_saved_bytes(&file);
 	struct buf record = { 0 };
 
-	if (saved > 0 && replaced_bytes > 0 && has_changes(sup))
-		encode_record(sup, patch, &record);
+	if (saved > 0 && replaced_bytes >= APPEND_FROM_BYTES && has_changes(node))
+		encode_record(node, patch, &record);
 	if (record.len > 0 && saved + record.len <= 2 * replaced_bytes)
 		state_file_append(&file, record.data, record.len);
 	else
-		overrides_save(sup);
+		overrides_save(node);
 	wipe_and_free(&record);
 }
 
-void overrides_hand_over(struct supervisor *sup)
+void overrides_discard(const struct node *node)
 {
-	if (replaced_bytes > 0)
-		replace(sup, false);
-}
-
-void overrides_discard(struct supervisor *sup)
-{
-	int err = sup->node.is_dir_read_only ? 0 : remove_file(sup);
+	int err = node->is_dir_read_only ? 0 : remove_file(node);
 
 	if (err != 0) {
 		log_warn("cannot remove %s/" FILE_NAME ": %s; the next start will apply it",
-			 sup->node.dir, strerror(-err));
+			 node->dir, strerror(-err));
 		return;
 	}
-	log_changes(sup, "discarding");
-	if (!config_replicates_users(&sup->node.settings) && users_require_auth(&sup->node.users) &&
-	    !users_require_auth(&sup->node.given_users))
+	log_changes(node, "discarding");
+	if (!config_replicates_users(&node->settings) && users_require_auth(&node->users) &&
+	    !users_require_auth(&node->given_users))
 		log_warn("authentication was enabled at run time only: set requirepass in the "
 			 "configuration, or the next start accepts clients without a password");
 }
@@ -420,36 +392,36 @@ static bool decode(const struct buf *text, const struct settings *given, struct 
 	return decode_users(running);
 }
 
-static _Noreturn void refuse_start(const struct supervisor *sup, const char *reason)
+static _Noreturn void refuse_start(const struct node *node, const char *reason)
 {
 	fatal(EX_CONFIG,
 	      "cannot restore run-time settings from %s/" FILE_NAME ": %s; remove the file to "
 	      "start without the settings, passwords and users in it",
-	      sup->node.dir, reason);
+	      node->dir, reason);
 }
 
-static void apply(struct supervisor *sup, const struct side *base, const struct side *running)
+static void apply(struct node *node, const struct side *base, const struct side *running)
 {
 	struct config_inputs in = {
 		.event = CONFIG_START,
 		.base = { &base->settings, &base->users },
 		.running = { &running->settings, &running->users },
-		.files = { &sup->node.given_settings, &sup->node.given_users },
+		.files = { &node->given_settings, &node->given_users },
 	};
 	struct config_outcome out;
 
 	/* The cluster's record has the users, and replicated_users_open() resolves them. */
-	if (config_replicates_users(&sup->node.settings) && users_file_exists())
+	if (config_replicates_users(&node->settings) && users_file_exists())
 		in.base.users = in.running.users = in.files.users;
 	const bool is_resolved = config_resolve(&in, &out);
 
 	options_log_warnings(&out.warnings);
 	if (!is_resolved)
-		fatal(EX_CONFIG, "cannot apply %s/" FILE_NAME ": %s", sup->node.dir, out.error);
-	sup->node.settings = out.settings;
-	ulimits_lower_maxclients(&sup->node.settings);
-	users_copy(&sup->node.users, in.running.users);
-	users_text_apply(&sup->node.users, &out.patch);
+		fatal(EX_CONFIG, "cannot apply %s/" FILE_NAME ": %s", node->dir, out.error);
+	node->settings = out.settings;
+	ulimits_lower_maxclients(&node->settings);
+	users_copy(&node->users, in.running.users);
+	users_text_apply(&node->users, &out.patch);
 	config_outcome_fini(&out);
 }
 
@@ -461,7 +433,7 @@ static void side_fini(struct side *side)
 	buf_free(&side->patch_lines);
 }
 
-void overrides_restore(struct supervisor *sup)
+void overrides_restore(struct node *node)
 {
 	struct side base = { 0 }, running = { 0 };
 	struct buf text = { 0 };
@@ -471,13 +443,13 @@ void overrides_restore(struct supervisor *sup)
 	if (err == -ENOENT)
 		return;
 	if (err != 0)
-		refuse_start(sup, strerror(-err));
-	if (!decode(&text, &sup->node.given_settings, &base, &running))
-		refuse_start(sup, "it is corrupt or from a newer version");
-	apply(sup, &base, &running);
-	log_changes(sup,
+		refuse_start(node, strerror(-err));
+	if (!decode(&text, &node->given_settings, &base, &running))
+		refuse_start(node, "it is corrupt or from a newer version");
+	apply(node, &base, &running);
+	log_changes(node,
 		    fdstore_is_from_upgrade() ? "upgrade: kept" : "unclean shutdown: restored");
-	settings_apply_log_level(&sup->node.settings);
+	settings_apply_log_level(&node->settings);
 	wipe_and_free(&text);
 	side_fini(&base);
 	side_fini(&running);

@@ -12,16 +12,13 @@
  * makes the replacement final: it names the note, and the hash of the latest requirepass. So they
  * do not return when requirepass is removed, or gets its earlier value.
  */
-#include "password.h"
+#include "users-local.h"
 
 #include <stdio.h>
 #include <string.h>
 
 #include "bulkhead/base/password_note.h"
 #include "bulkhead/command/acl.h"
-
-#include "users.h"
-#include "users_text.h"
 
 #define NO_PASSWORD "nopass"
 

@@ -1,12 +1,7 @@
-#include "pending_edits.h"
+#include "config-local.h"
 
 #include <stdio.h>
 #include <string.h>
-
-#include "resolve.h"
-#include "resolve_user.h"
-#include "users.h"
-#include "users_text.h"
 
 static bool is_edited(const struct settings *base, const struct settings *files,
 		      enum settings_id id)

@@ -4,9 +4,9 @@
  * users have arrived is tentative: it is in force and published at once, but with a version that
  * loses against any change that this node has not seen (users_version.c).
  *
- * Invariant: between two changes (settings_sync.c), sup->node.users has exactly the present registers.
+ * Invariant: between two changes (settings_sync.c), node->users has exactly the present registers.
  */
-#include "replicated_users.h"
+#include "config-local.h"
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/log.h"
@@ -15,25 +15,16 @@
 #include "bulkhead/ipc/users.h"
 
 #include "cluster/registers.h"
-#include "dropped_edits.h"
-#include "options.h"
-#include "resolve.h"
-#include "resolve_user.h"
-#include "users_file.h"
-#include "users_merge.h"
-#include "users_text.h"
-#include "users_version.h"
-#include "users_wait.h"
 
 enum { APPLIED_BYTES_MAX = 2 * ACL_USERS_MAX * sizeof(uint64_t) };
 
 static struct users_history history;
-static struct buf tentative; /* a text (users_text.h) with the users before those changes */
+static struct buf tentative; /* a text (users_text.c) with the users before those changes */
 static uint32_t author_id;
 
-const struct buf *replicated_users_history(const struct supervisor *sup)
+const struct buf *replicated_users_history(const struct node *node)
 {
-	return config_replicates_users(&sup->node.settings) ? &history.applied : NULL;
+	return config_replicates_users(&node->settings) ? &history.applied : NULL;
 }
 
 static struct slice slice_of_arg(struct arg a)
@@ -63,7 +54,7 @@ enum source {
 	FROM_PEER,
 	FROM_OPERATOR,  /* a command or a reload */
 	FROM_FILES,     /* at start */
-	FROM_OVERRIDES, /* at the first start with replicated users: overrides.h */
+	FROM_OVERRIDES, /* at the first start with replicated users: overrides.c */
 };
 
 /* `before` is NULL unless this change is tentative. Returns true if the user's last one was. */
@@ -108,13 +99,13 @@ static const struct definition_notice *write_user(struct slice name, const struc
 
 /* The removal of a configured user is never forgotten, or the files of a new node would undo it.
  * That of another is kept for the old copies in backups. */
-static const struct definition_notice *write_register(const struct supervisor *sup,
+static const struct definition_notice *write_register(const struct node *node,
 						      const struct users_entry *user,
 						      const struct user_change *change)
 {
 	const struct slice name = slice_of_arg(user->name);
 	const bool is_configured = users_text_find(&history.configured, &user->name).is_there;
-	const enum user_sources sources = users_wait_state(sup);
+	const enum user_sources sources = users_wait_state(node);
 	const uint64_t version = users_version_next(change, sources, clock_real_ms());
 	const bool is_tentative =
 		change->version != 0 && (change->is_configured || sources < USER_SOURCES_SOME);
@@ -131,11 +122,11 @@ static const struct definition_notice *write_register(const struct supervisor *s
 
 /* Appends the patch's digests to `applied`. Unless it comes from a peer, also writes its registers,
  * and appends them to `notices`. */
-static void record(const struct supervisor *sup, const struct buf *patch, enum source source,
+static void record(const struct node *node, const struct buf *patch, enum source source,
 		   struct buf *applied, struct buf *notices)
 {
 	const bool has_no_peers =
-		users_wait_state(sup) == USER_SOURCES_ALONE && !sup->node.settings.peers[0];
+		users_wait_state(node) == USER_SOURCES_ALONE && !node->settings.peers[0];
 	struct users_entry user;
 
 	for (size_t at = 0; users_text_next(patch, &at, &user);) {
@@ -158,7 +149,7 @@ static void record(const struct supervisor *sup, const struct buf *patch, enum s
 				 "had been removed; if that is not intended, remove it again",
 				 (int)user.name.len, user.name.ptr);
 		if (source != FROM_PEER)
-			definition_put_section(notices, write_register(sup, &user, &change));
+			definition_put_section(notices, write_register(node, &user, &change));
 		else if (set_tentative(&user.name, NULL))
 			log_warn("this node's change of the user %.*s is dropped, because the "
 				 "cluster has one that this node had not seen; use ACL SETUSER or "
@@ -169,21 +160,21 @@ static void record(const struct supervisor *sup, const struct buf *patch, enum s
 	}
 }
 
-static void save(struct supervisor *sup, const struct buf *applied, const struct buf *notices)
+static void save(const struct node *node, const struct buf *applied, const struct buf *notices)
 {
-	const bool has_new_files = !users_are_equal(&history.configured, &sup->node.given_users);
+	const bool has_new_files = !users_are_equal(&history.configured, &node->given_users);
 
 	buf_append(&history.applied, applied->data, applied->len);
 	if (history.applied.len > APPLIED_BYTES_MAX)
 		buf_consume(&history.applied, history.applied.len - APPLIED_BYTES_MAX);
-	dropped_edits_review(sup, has_new_files ? &history.configured : NULL);
+	dropped_edits_review(node, has_new_files ? &history.configured : NULL);
 	if (has_new_files) {
-		users_copy(&history.configured, &sup->node.given_users);
+		users_copy(&history.configured, &node->given_users);
 		buf_clear(&history.applied);
 	}
-	if (has_new_files && !sup->node.is_dir_read_only)
+	if (has_new_files && !node->is_dir_read_only)
 		users_file_replace(&history);
-	else if (notices->len > 0 && !sup->node.is_dir_read_only)
+	else if (notices->len > 0 && !node->is_dir_read_only)
 		users_file_append(&history, applied, notices);
 }
 
@@ -194,35 +185,35 @@ static void note_change(struct clockpage *clock)
 	clock->users_changed_us = now_us > last_us ? now_us : last_us + 1;
 }
 
-void replicated_users_commit(struct supervisor *sup, const struct buf *patch,
+void replicated_users_commit(const struct node *node, const struct buf *patch,
 			     const struct buf *accepted, bool was_missed)
 {
 	struct wire in = wire_of(slice_of_buf(accepted));
 	struct buf applied = { 0 }, notices = { 0 };
 	struct definition_notice n;
 
-	if (!config_replicates_users(&sup->node.settings))
+	if (!config_replicates_users(&node->settings))
 		return;
 	if (!was_missed)
 		dropped_edits_supersede(patch);
-	record(sup, patch, accepted->len > 0 ? FROM_PEER : FROM_OPERATOR, &applied, &notices);
+	record(node, patch, accepted->len > 0 ? FROM_PEER : FROM_OPERATOR, &applied, &notices);
 	while (definition_batch_next(&in, &n)) {
 		(void)set_tentative(&(struct arg){ n.name.ptr, (uint32_t)n.name.len }, NULL);
 		definition_put_section(&notices, registers_store(DEFINITION_USER, &n));
 	}
 	if (accepted->len == 0 && notices.len > 0)
-		note_change(sup->node.clock_page);
+		note_change(node->clock_page);
 	registers_withhold(DEFINITION_USER, accepted->len > 0); /* sending confirms them */
-	registers_send(sup);
-	save(sup, &applied, &notices);
+	registers_send(supervisor_of(node));
+	save(node, &applied, &notices);
 	buf_free(&applied);
 	buf_free(&notices);
 }
 
-void replicated_users_on_saved(struct supervisor *sup)
+void replicated_users_on_saved(const struct node *node)
 {
 	registers_withhold(DEFINITION_USER, false);
-	registers_send(sup);
+	registers_send(supervisor_of(node));
 }
 
 /* Repeats a tentative change as a binding one. */
@@ -245,12 +236,12 @@ static const struct definition_notice *confirm(const struct users_entry *user,
 	return own;
 }
 
-void replicated_users_confirm(struct supervisor *sup)
+void replicated_users_confirm(const struct node *node)
 {
 	struct buf notices = { 0 };
 	struct users_entry user;
 
-	if (tentative.len == 0 || users_wait_state(sup) < USER_SOURCES_SOME)
+	if (tentative.len == 0 || users_wait_state(node) < USER_SOURCES_SOME)
 		return;
 	for (size_t at = 0; users_text_next(&tentative, &at, &user);) {
 		const struct definition_notice *own =
@@ -259,8 +250,8 @@ void replicated_users_confirm(struct supervisor *sup)
 		if (own) /* or else a removal that has been forgotten */
 			definition_put_section(&notices, confirm(&user, own));
 	}
-	registers_send(sup);
-	save(sup, &(struct buf){ 0 }, &notices);
+	registers_send(supervisor_of(node));
+	save(node, &(struct buf){ 0 }, &notices);
 	buf_free(&notices);
 	buf_free(&tentative);
 }
@@ -281,12 +272,12 @@ static const char *edit_by_notice(struct users_edit *edit, const struct definiti
 	return NULL;
 }
 
-static bool predates_start(const struct supervisor *sup, const struct definition_notice *n)
+static bool predates_start(const struct node *node, const struct definition_notice *n)
 {
 	const struct definition_notice *own = registers_find(DEFINITION_USER, n->name);
 
 	return own && users_version_predates(n->state.version, own->state.version,
-					     sup->node.clock_page->node_started_ms);
+					     node->clock_page->node_started_ms);
 }
 
 /* Like edit_by_notice(), with the revocations that the peer has missed. Appends the user's next
@@ -312,15 +303,15 @@ static const char *edit_by_peer(struct users_edit *edit, struct definition_notic
 	return why;
 }
 
-bool replicated_users_merge(const struct supervisor *sup, struct slice notices,
-			    struct users_edit *edit, struct buf *accepted)
+bool replicated_users_merge(const struct node *node, struct slice notices, struct users_edit *edit,
+			    struct buf *accepted)
 {
 	enum { WARN_EVERY_MS = 60000 }; /* gossip repeats a refused user every second */
 	static uint64_t warn_at_ms;
 	struct wire in = wire_of(notices);
 	struct slice last = { notices.ptr, 0 };
 	struct definition_notice n;
-	bool was_missed = users_wait_state(sup) < USER_SOURCES_SOME;
+	bool was_missed = users_wait_state(node) < USER_SOURCES_SOME;
 
 	/* In the order of names, no notice can undo an earlier one of the batch. */
 	while (definition_batch_next(&in, &n) && definition_name_compare(last, n.name) < 0) {
@@ -330,7 +321,7 @@ bool replicated_users_merge(const struct supervisor *sup, struct slice notices,
 		const char *why = edit_by_peer(edit, n, accepted);
 
 		if (!why) {
-			was_missed |= predates_start(sup, &n);
+			was_missed |= predates_start(node, &n);
 		} else if (clock_mono_ms() >= warn_at_ms) {
 			warn_at_ms = clock_mono_ms() + WARN_EVERY_MS;
 			log_warn("cannot take a user from a peer: %s; bulkheadctl health names it",
@@ -343,7 +334,7 @@ bool replicated_users_merge(const struct supervisor *sup, struct slice notices,
 /* ---- the start ---- */
 
 /* Parses all rules again, because another release may have printed them differently. */
-static void restore(struct supervisor *sup)
+static void restore(struct node *node)
 {
 	struct users_edit running = { .users = &(struct buf){ 0 } }, configured = running;
 	const struct definition_notice *n;
@@ -356,22 +347,20 @@ static void restore(struct supervisor *sup)
 		error = users_edit_replace(&configured, &user.name, &user.rules);
 	if (error)
 		users_file_refuse(error);
-	users_copy(&sup->node.users, &running.patch);
+	users_copy(&node->users, &running.patch);
 	users_copy(&history.configured, &configured.patch);
 	buf_free(&running.patch);
 	buf_free(&configured.patch);
 }
 
 /* Appends the patch that the edits since the last run make of the saved users. */
-static void resolve_edits(const struct supervisor *sup, struct buf *patch)
+static void resolve_edits(const struct node *node, struct buf *patch)
 {
-	const struct config_inputs in = {
-		.event = CONFIG_START,
-		.base = { &sup->node.given_settings, &history.configured },
-		.running = { &sup->node.settings, &sup->node.users },
-		.files = { &sup->node.given_settings, &sup->node.given_users },
-		.history = &history.applied
-	};
+	const struct config_inputs in = { .event = CONFIG_START,
+					  .base = { &node->given_settings, &history.configured },
+					  .running = { &node->settings, &node->users },
+					  .files = { &node->given_settings, &node->given_users },
+					  .history = &history.applied };
 	struct config_outcome out;
 
 	if (!config_resolve(&in, &out))
@@ -381,30 +370,30 @@ static void resolve_edits(const struct supervisor *sup, struct buf *patch)
 	config_outcome_fini(&out);
 }
 
-void replicated_users_open(struct supervisor *sup)
+void replicated_users_open(struct node *node)
 {
 	struct buf patch = { 0 }, applied = { 0 }, notices = { 0 };
 
-	if (!config_replicates_users(&sup->node.settings)) {
+	if (!config_replicates_users(&node->settings)) {
 		users_file_retire();
 		return;
 	}
 	rand_bytes(&author_id, sizeof(author_id));
-	users_wait_begin(sup);
-	dropped_edits_open(sup, users_file_exists());
+	users_wait_begin(node);
+	dropped_edits_open(node, users_file_exists());
 	if (users_file_read(&history)) {
-		restore(sup);
-		resolve_edits(sup, &patch);
-		users_text_apply(&sup->node.users, &patch);
-		record(sup, &patch, FROM_FILES, &applied, &notices);
+		restore(node);
+		resolve_edits(node, &patch);
+		users_text_apply(&node->users, &patch);
+		record(node, &patch, FROM_FILES, &applied, &notices);
 	} else {
-		record(sup, &sup->node.given_users, FROM_FILES, &applied, &notices);
-		users_text_diff(&sup->node.given_users, &sup->node.users, &patch);
-		record(sup, &patch, FROM_OVERRIDES, &applied, &notices);
+		record(node, &node->given_users, FROM_FILES, &applied, &notices);
+		users_text_diff(&node->given_users, &node->users, &patch);
+		record(node, &patch, FROM_OVERRIDES, &applied, &notices);
 	}
 	if (users_file_merge_restored(&notices))
-		restore(sup);
-	save(sup, &applied, &notices);
+		restore(node);
+	save(node, &applied, &notices);
 	buf_free(&applied);
 	buf_free(&notices);
 	buf_free(&patch);

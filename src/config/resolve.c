@@ -10,18 +10,13 @@
  * Invariant: if `files` equals `base`, the outcome equals `running`. So whoever reads or writes the
  * files must leave in `base` exactly what they give (config_files.c).
  */
-#include "resolve.h"
+#include "config-local.h"
 
 #include <stdio.h>
 #include <string.h>
 
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/panic.h"
-
-#include "password.h"
-#include "resolve_user.h"
-#include "users.h"
-#include "users_text.h"
 
 enum { USER_WARNINGS_BYTES_MAX = 1024 };
 

@@ -12,7 +12,7 @@
  * Invariants: no edit makes a retired password valid. An edit that deletes or disables a user, or
  * only removes passwords, always applies.
  */
-#include "resolve_user.h"
+#include "users-local.h"
 
 #include <string.h>
 
@@ -20,8 +20,6 @@
 #include "bulkhead/command/acl_edit.h"
 #include "bulkhead/command/acl_login.h"
 #include "bulkhead/command/acl_within.h"
-
-#include "users.h"
 
 #define DROPPED(why, advice) "the edit is not in force, because " why "; " advice
 #define ADVICE_RETIRED "its password may be retired, so give the configuration a current or new one"

@@ -1,4 +1,6 @@
-#include "secret_files.h"
+/* Finds the configured files with secrets that every local user may read. It looks again while one
+ * is exposed, so that a chmod clears the condition. */
+#include "config-local.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -46,10 +48,10 @@ static void on_done(struct disk_job *job, int result)
 	mem_free(c);
 }
 
-void secret_files_check(const struct supervisor *sup)
+void secret_files_check(const struct node *node)
 {
-	const struct settings *s = &sup->node.settings;
-	const char *const named[] = { sup->node.given_settings.secret_files,
+	const struct settings *s = &node->settings;
+	const char *const named[] = { node->given_settings.secret_files,
 				      s->aclfile,
 				      s->cluster_secret_file,
 				      s->tls_key_file,
@@ -77,15 +79,18 @@ void secret_files_check(const struct supervisor *sup)
 	disk_submit(DISK_CONFIG, &c->job);
 }
 
-void secret_files_tick(const struct supervisor *sup)
+void secret_files_tick(const struct node *node)
 {
 	static unsigned ticks;
 
 	if (exposed[0] && running == 0 && ++ticks % AGAIN_TICKS == 0)
-		secret_files_check(sup);
+		secret_files_check(node);
 }
 
-const char *secret_files_exposed(void)
+void secret_files_check_health(const struct node *node, struct health *h)
 {
-	return exposed;
+	(void)node;
+	if (exposed[0])
+		health_add(h, HEALTH_SECRET_EXPOSED, exposed,
+			   "every local user may read a file with secrets; run chmod o= on it");
 }

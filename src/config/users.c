@@ -1,4 +1,4 @@
-#include "users.h"
+#include "users-local.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -11,9 +11,6 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/password_note.h"
 #include "bulkhead/command/acl.h"
-
-#include "password.h"
-#include "users_text.h"
 
 #define USER "user "
 #define TOO_LONG "the user's rules are too large"

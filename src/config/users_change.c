@@ -1,10 +1,10 @@
 /* Requests of proxies, which are less trusted: whatever the words are, what comes out are users. */
+#include "users-local.h"
+
 #include <string.h>
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/ipc/users.h"
-
-#include "users.h"
 
 #define NO_ACL_FILE \
 	"This Redis instance is not configured to use an ACL file. You may want to specify users " \

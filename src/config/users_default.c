@@ -9,39 +9,36 @@
  *
  * Invariant: the file is given up only while it has nothing but the configured users.
  */
-#include "users_default.h"
+#include "config-local.h"
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/mesh/page.h"
 
 #include "cluster/member_file.h"
-#include "cluster/profile.h"
-#include "users.h"
-#include "users_file.h"
 
 static bool is_tentative;
 
-void users_default_open(struct supervisor *sup)
+void users_default_open(struct node *node)
 {
-	struct settings *s = &sup->node.settings;
+	struct settings *s = &node->settings;
 
 	if (!s->is_auto[SETTING_ID_replicate_users] || !cluster_mode(s).is_member)
 		return;
 	s->replicate_users = member_file_is_new() || users_file_exists();
-	sup->node.given_settings.replicate_users = s->replicate_users;
+	node->given_settings.replicate_users = s->replicate_users;
 	is_tentative =
 		s->replicate_users && (member_file_is_new() || !member_file_has_cluster_id());
 }
 
-bool users_default_needs_restart(const struct supervisor *sup)
+bool users_default_needs_restart(const struct node *node)
 {
 	static struct gossip_status status;
 	const struct mesh_status *mesh = &status.mesh;
 	unsigned tentative = 0, opposed = 0, flags;
 
-	is_tentative = is_tentative && users_are_equal(&sup->node.users, &sup->node.given_users);
-	if (!is_tentative || !gossippage_status(sup->node.gossip_page, clock_mono_ms(), &status))
+	is_tentative = is_tentative && users_are_equal(&node->users, &node->given_users);
+	if (!is_tentative || !gossippage_status(node->gossip_page, clock_mono_ms(), &status))
 		return false;
 	for (unsigned i = 0; i < mesh->peer_count; i++) {
 		const uint32_t node_id = mesh->peer[i].node_id;

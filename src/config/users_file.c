@@ -6,7 +6,7 @@
  * The first record has everything. Each change appends one without configured users, until the
  * file has doubled. An incomplete last record was never acknowledged, and is ignored.
  */
-#include "users_file.h"
+#include "config-local.h"
 
 #include <errno.h>
 #include <stdio.h>

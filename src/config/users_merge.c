@@ -18,14 +18,12 @@
  * Invariant: what a mark has revoked returns only by a change of a state that has seen the mark,
  * or after MARKS_MAX later marks.
  */
-#include "users_merge.h"
+#include "users-local.h"
 
 #include <sys/param.h>
 
 #include "bulkhead/command/acl_login.h"
 #include "bulkhead/command/acl_within.h"
-
-#include "users_version.h"
 
 enum {
 	MARKS_MAX = 48,

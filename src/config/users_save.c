@@ -1,13 +1,9 @@
-#include "users_save.h"
+#include "users-local.h"
 
 #include <stdio.h>
 #include <string.h>
 
 #include "bulkhead/base/password_note.h"
-
-#include "password.h"
-#include "users.h"
-#include "users_text.h"
 
 static struct users_line find_default(const struct buf *users)
 {

@@ -1,4 +1,4 @@
-#include "users_text.h"
+#include "users-local.h"
 
 #include <string.h>
 

@@ -17,7 +17,7 @@
  * Invariant: a change that keeps a user's logins never gets the present time, because a node that
  * is cut off cannot know that its copy is outdated.
  */
-#include "users_version.h"
+#include "users-local.h"
 
 #include "bulkhead/command/acl_login.h"
 

@@ -10,16 +10,12 @@ src_supervisor_libsupervisor_a_SOURCES += \
 	src/jobs/balance/packing.h \
 	src/jobs/cluster/cluster_command.c \
 	src/jobs/cluster/cluster_command.h \
-	src/jobs/cluster/cluster_secret.c \
-	src/jobs/cluster/cluster_secret.h \
 	src/jobs/cluster/former_names.c \
 	src/jobs/cluster/former_names.h \
 	src/jobs/cluster/import_lease.c \
 	src/jobs/cluster/import_lease.h \
 	src/jobs/cluster/member_file.c \
 	src/jobs/cluster/member_file.h \
-	src/jobs/cluster/profile.c \
-	src/jobs/cluster/profile.h \
 	src/jobs/cluster/registers.c \
 	src/jobs/cluster/registers.h \
 	src/jobs/cluster/rollback_file.c \

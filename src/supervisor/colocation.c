@@ -6,7 +6,7 @@
  * partitions, and it needs the empty rule. So data with that rule counts as partial, unless a file
  * marks it as complete.
  */
-#include "colocation.h"
+#include "bulkhead/supervisor/colocation.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -32,10 +32,10 @@
 static bool is_rule_final;
 static bool is_marked, is_postponed, was_postponed;
 
-bool colocation_may_adopt(const struct supervisor *sup)
+bool colocation_may_adopt(const struct node *node)
 {
-	return sup->node.settings.is_auto[SETTING_ID_colocate] &&
-	       !cluster_mode(&sup->node.settings).has_cluster_protocol && !is_rule_final;
+	return node->settings.is_auto[SETTING_ID_colocate] &&
+	       !cluster_mode(&node->settings).has_cluster_protocol && !is_rule_final;
 }
 
 void colocation_forbid_adoption(void)
@@ -43,18 +43,17 @@ void colocation_forbid_adoption(void)
 	is_rule_final = true;
 }
 
-bool colocation_choose(struct supervisor *sup, const char *stored)
+bool colocation_choose(struct node *node, const char *stored)
 {
-	if (colocation_may_adopt(sup))
-		snprintf(sup->node.settings.colocate, sizeof(sup->node.settings.colocate), "%s",
-			 stored);
-	return strcmp(sup->node.settings.colocate, stored) != 0;
+	if (colocation_may_adopt(node))
+		snprintf(node->settings.colocate, sizeof(node->settings.colocate), "%s", stored);
+	return strcmp(node->settings.colocate, stored) != 0;
 }
 
 /* A member adopts a rule only if it has no keys. Hash slots need the new rule, so they wait too. */
-void colocation_postpone(struct supervisor *sup, const char *stored)
+void colocation_postpone(struct node *node, const char *stored)
 {
-	struct settings *s = &sup->node.settings;
+	struct settings *s = &node->settings;
 
 	if (is_rule_final)
 		return;
@@ -94,7 +93,7 @@ int colocation_hand_over(const char *rule)
 	return err;
 }
 
-static void take_adopted(struct supervisor *sup)
+static void take_adopted(struct node *node)
 {
 	const int fd = fdstore_take(ADOPTED_NAME);
 	char text[COLOCATE_TEXT_SIZE];
@@ -106,30 +105,29 @@ static void take_adopted(struct supervisor *sup)
 
 	close(fd);
 	if (len > 0 && colocate_parse(text, (size_t)len, &rule, NULL))
-		is_rule_final = !colocation_choose(sup, rule.value);
+		is_rule_final = !colocation_choose(node, rule.value);
 }
 
-static void remove_mark(const struct supervisor *sup)
+static void remove_mark(const struct node *node)
 {
-	if (is_marked &&
-	    (unlinkat(sup->node.dir_fd, MARK_NAME, 0) != 0 || fsync(sup->node.dir_fd) != 0))
-		fatal(EX_IOERR, "cannot remove %s/" MARK_NAME ": %m", sup->node.dir);
+	if (is_marked && (unlinkat(node->dir_fd, MARK_NAME, 0) != 0 || fsync(node->dir_fd) != 0))
+		fatal(EX_IOERR, "cannot remove %s/" MARK_NAME ": %m", node->dir);
 	is_marked = false;
 }
 
-void colocation_open(struct supervisor *sup)
+void colocation_open(struct node *node)
 {
-	take_adopted(sup);
-	is_marked = faccessat(sup->node.dir_fd, MARK_NAME, F_OK, 0) == 0;
-	if (log_count_shards(sup->node.dir_fd) == 0)
-		remove_mark(sup);
+	take_adopted(node);
+	is_marked = faccessat(node->dir_fd, MARK_NAME, F_OK, 0) == 0;
+	if (log_count_shards(node->dir_fd) == 0)
+		remove_mark(node);
 }
 
-void colocation_start(const struct supervisor *sup)
+void colocation_start(const struct node *node)
 {
-	colocate_use(sup->node.settings.colocate);
-	if (!cluster_mode(&sup->node.settings).has_all_keys)
-		remove_mark(sup);
+	colocate_use(node->settings.colocate);
+	if (!cluster_mode(&node->settings).has_all_keys)
+		remove_mark(node);
 }
 
 bool colocation_is_complete(void)

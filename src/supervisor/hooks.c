@@ -1,5 +1,7 @@
 #include "hooks.h"
 
+#include "bulkhead/config/changes.h"
+
 #include "control/handshake.h"
 #include "control/messages.h"
 #include "node.h"
@@ -7,7 +9,6 @@
 #include "process/handover.h"
 #include "process/launch.h"
 #include "process/restart.h"
-#include "settings_sync.h"
 
 static void on_init(struct slot *slot)
 {
@@ -55,12 +56,14 @@ static void retry_handshakes(const struct node *node)
 
 static void resume_settings(const struct node *node)
 {
-	settings_sync_resume(supervisor_of(node));
+	(void)node;
+	settings_sync_resume();
 }
 
 static void change_settings(const struct node *node, const char *text, size_t len)
 {
-	settings_sync_change(supervisor_of(node), text, len);
+	(void)node;
+	settings_sync_submit(CHANGE_SET, 0, text, len);
 }
 
 static const struct node_hooks node_hooks = {

@@ -10,6 +10,7 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	include/bulkhead/supervisor/admin.h \
 	include/bulkhead/supervisor/cgroup.h \
 	include/bulkhead/supervisor/channel.h \
+	include/bulkhead/supervisor/colocation.h \
 	include/bulkhead/supervisor/conditions.def \
 	include/bulkhead/supervisor/disk.h \
 	include/bulkhead/supervisor/fdstore.h \
@@ -19,6 +20,7 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	include/bulkhead/supervisor/proc.h \
 	include/bulkhead/supervisor/roles.h \
 	include/bulkhead/supervisor/state_file.h \
+	include/bulkhead/supervisor/superseded.h \
 	include/bulkhead/supervisor/task.h \
 	include/bulkhead/supervisor/ulimits.h \
 	src/supervisor/admin/admin.c \
@@ -32,7 +34,6 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/admin/member_requests.c \
 	src/supervisor/admin/member_requests.h \
 	src/supervisor/colocation.c \
-	src/supervisor/colocation.h \
 	src/supervisor/control/channel.c \
 	src/supervisor/control/handshake.c \
 	src/supervisor/control/handshake.h \
@@ -119,7 +120,6 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/shm/transient.c \
 	src/supervisor/shm/transient.h \
 	src/supervisor/superseded.c \
-	src/supervisor/superseded.h \
 	src/supervisor/supervisor.h \
 	src/supervisor/systemd/fdstore.c \
 	src/supervisor/systemd/hold.c \
@@ -134,8 +134,6 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/unixsocket.h \
 	src/supervisor/upgrade/check.c \
 	src/supervisor/upgrade/check.h \
-	src/supervisor/upgrade/edits.c \
-	src/supervisor/upgrade/edits.h \
 	src/supervisor/upgrade/inherit.c \
 	src/supervisor/upgrade/state.h \
 	src/supervisor/upgrade/upgrade.c \

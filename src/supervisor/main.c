@@ -31,11 +31,15 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/base/proctitle.h"
 #include "bulkhead/base/rand.h"
+#include "bulkhead/config/changes.h"
+#include "bulkhead/config/start.h"
 #include "bulkhead/ipc/admin.h"
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/log/names.h"
+#include "bulkhead/supervisor/colocation.h"
 #include "bulkhead/supervisor/fdstore.h"
 #include "bulkhead/supervisor/notify.h"
+#include "bulkhead/supervisor/superseded.h"
 #include "bulkhead/supervisor/task.h"
 #include "bulkhead/supervisor/ulimits.h"
 
@@ -43,11 +47,9 @@
 #include "admin/admin_commands.h"
 #include "admin/audit_log.h"
 #include "archiver.h"
-#include "certificates.h"
 #include "cluster/member_file.h"
 #include "cluster/rollback_file.h"
 #include "cluster/unsent_files.h"
-#include "colocation.h"
 #include "crossshard/tickets.h"
 #include "databases.h"
 #include "datadir.h"
@@ -60,9 +62,6 @@
 #include "logfile.h"
 #include "monitor.h"
 #include "node.h"
-#include "options.h"
-#include "overrides.h"
-#include "password.h"
 #include "process/crashes.h"
 #include "process/deaths.h"
 #include "process/handover.h"
@@ -71,20 +70,15 @@
 #include "process/roles.h"
 #include "process/spawn.h"
 #include "relay.h"
-#include "replicated_users.h"
 #include "search/saved.h"
-#include "secret_files.h"
-#include "settings_sync.h"
 #include "shm/clock.h"
 #include "shm/segments.h"
 #include "snapshots.h"
-#include "superseded.h"
 #include "systemd/hold.h"
 #include "systemd/unit.h"
 #include "tasks.h"
 #include "upgrade/check.h"
 #include "upgrade/upgrade.h"
-#include "users_default.h"
 #include "wal/kept_spills.h"
 #include "wal/logfiles.h"
 #include "wal/logswitch.h"
@@ -132,52 +126,36 @@ static void lower_oom_score(void)
 	close(fd);
 }
 
-/* Whoever wrote these for redis-server expects its default, which is every address. */
-static void note_default_bind(const struct settings *s)
+/* --check and --check-upgrade. */
+static _Noreturn void check_only(struct supervisor *sup, enum options_mode mode)
 {
-	const bool is_for_redis = s->is_from_redis || s->is_given[SETTING_ID_save] ||
-				  s->is_given[SETTING_ID_protected_mode];
+	const struct settings *s = &sup->node.settings;
 
-	if (is_for_redis && !s->is_given[SETTING_ID_bind] && (s->port != 0 || s->tls_port != 0))
-		log_info("bind is not set: listening on 127.0.0.1 only, where Redis listens on "
-			 "every address. For clients on other hosts or outside a container, set "
-			 "bind * -::*");
+	certificates_open(&sup->node, s->dir);
+	if (mode == OPTIONS_CHECK_UPGRADE)
+		upgrade_check_finish(sup);
+	archiver_check(sup);
+	printf("configuration is good: %d shards, %d proxies, port %d", s->shards, s->proxies,
+	       s->port);
+	if (s->is_auto[SETTING_ID_node_id])
+		printf(", node-id %d", s->node_id);
+	printf("\n");
+	exit(0);
 }
 
-static void load_settings(struct supervisor *sup)
+static void load_settings(struct supervisor *sup, enum options_mode mode)
 {
-	struct buf errors;
+	const struct settings *s = &sup->node.settings;
 
-	buf_init(&errors);
-	if (!options_load(&sup->options, &sup->node.settings, &sup->node.users, &errors)) {
-		options_log_errors(&errors);
-		fatal(EX_CONFIG, "invalid configuration");
-	}
-	buf_free(&errors);
-	if (!sup->options.is_check_only)
-		logfile_set_format(sup->node.settings.log_format == LOG_FORMAT_JSON);
-	buf_append(&sup->node.given_users, sup->node.users.data, sup->node.users.len);
-	sup->node.given_settings = sup->node.settings;
-	if (password_is_ignored(&sup->node.users, sup->node.settings.requirepass))
-		log_warn(PASSWORD_IGNORED);
-	note_default_bind(&sup->node.settings);
-	settings_warn_ineffective(NULL, &sup->node.settings);
-	ulimits_check(&sup->node.settings);
+	options_load_first(&sup->node);
+	if (mode == OPTIONS_RUN)
+		logfile_set_format(s->log_format == LOG_FORMAT_JSON);
+	options_warn(&sup->node);
+	ulimits_check(s);
 	kernel_check();
-	if (sup->options.is_check_only) {
-		certificates_open(sup, sup->node.settings.dir);
-		if (sup->options.is_upgrade_check)
-			upgrade_check_finish(sup);
-		archiver_check(sup);
-		printf("configuration is good: %d shards, %d proxies, port %d",
-		       sup->node.settings.shards, sup->node.settings.proxies,
-		       sup->node.settings.port);
-		if (sup->node.settings.is_auto[SETTING_ID_node_id])
-			printf(", node-id %d", sup->node.settings.node_id);
-		printf("\n");
-		exit(0);
-	}
-	settings_apply_log_level(&sup->node.settings);
+	if (mode != OPTIONS_RUN)
+		check_only(sup, mode);
+	settings_apply_log_level(s);
 }
 
 /* Memory, new or an earlier node's, and what the processes that wrote it have left behind. */
@@ -220,29 +198,28 @@ static void create_node(struct supervisor *sup)
 	upgrade_adopt_children(sup);
 	spawn_locate(sup);
 	datadir_open(sup);
-	sup->options.is_in_dir = true;
 	logfile_open(sup);
 	audit_log_open(sup);
-	overrides_restore(sup);
+	overrides_restore(&sup->node);
 	if (sup->node.settings.appendonly && !nodepage_is_kept())
 		log_refuse_unreadable(sup->node.dir_fd, sup->node.dir, EX_CANTCREAT);
-	certificates_open(sup, sup->node.dir);
+	certificates_open(&sup->node, sup->node.dir);
 	restore_install(sup);
 	datadir_mark_partial(sup);
 	databases_open(sup);
-	superseded_open(sup);
-	colocation_open(sup);
+	superseded_open(&sup->node);
+	colocation_open(&sup->node);
 	member_file_open(sup);
-	users_default_open(sup);
+	users_default_open(&sup->node);
 	rollback_file_open(sup);
 	unsent_files_open();
 	sup->node.is_adopted = nodepage_open(sup, logfiles_open);
 	if (!sup->node.is_adopted)
 		hold_end();
-	colocation_start(sup);
+	colocation_start(&sup->node);
 	member_file_begin_run(sup);
 	sup->node.shards = (uint32_t)sup->node.settings.shards;
-	superseded_start(sup);
+	superseded_start(&sup->node);
 	sup->node.proxies = (uint32_t)sup->node.settings.proxies;
 	sup->node.has_gossip = cluster_mode(&sup->node.settings).is_member;
 	listeners_open(sup);
@@ -252,8 +229,8 @@ static void create_node(struct supervisor *sup)
 	member_file_publish(sup);
 	logswitch_open(sup);
 	follower_open(sup);
-	replicated_users_open(sup);
-	settings_sync_init(sup);
+	replicated_users_open(&sup->node);
+	settings_sync_open(&sup->node);
 	admin_open(sup, admin_fd, admin_run);
 	exports_open(sup);
 	snapshots_open(sup);
@@ -267,13 +244,12 @@ static void create_node(struct supervisor *sup)
 		archiver_open(sup);
 	datadir_write_pid(sup);
 	unit_link_dir(sup);
-	overrides_save(sup);
-	secret_files_check(sup);
 }
 
 int main(int argc, char **argv, char **envp)
 {
 	struct supervisor *sup;
+	enum options_mode mode;
 	int code;
 
 	fill_standard_descriptors();
@@ -292,9 +268,9 @@ int main(int argc, char **argv, char **envp)
 	upgrade_retry_on_failure();
 	sup = mem_calloc(1, sizeof(*sup));
 	hooks_install(sup);
-	options_parse(&sup->options, argc, argv);
+	mode = options_parse(argc, argv, upgrade_check_begin);
 	raise_open_files();
-	load_settings(sup);
+	load_settings(sup, mode);
 	region_limit_stack();
 	lower_oom_score();
 	create_node(sup);
@@ -309,7 +285,7 @@ int main(int argc, char **argv, char **envp)
 	listeners_close(sup);
 	loader_close(sup);
 	if ((code == 0 || code == ADMIN_EXIT_NOT_ARCHIVED) && sup->node.was_ready)
-		overrides_discard(sup);
+		overrides_discard(&sup->node);
 	datadir_close(sup);
 	return code;
 }

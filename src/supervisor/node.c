@@ -18,6 +18,8 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/log.h"
+#include "bulkhead/config/changes.h"
+#include "bulkhead/config/members.h"
 #include "bulkhead/mesh/page.h"
 #include "bulkhead/base/log_queue.h"
 #include "bulkhead/base/proctitle.h"
@@ -34,7 +36,6 @@
 #include "cluster/cluster_command.h"
 #include "cluster/import_lease.h"
 #include "cluster/member_file.h"
-#include "cluster/profile.h"
 #include "cluster/registers.h"
 #include "cluster/sole_primary.h"
 #include "cluster/unsent_files.h"
@@ -43,7 +44,6 @@
 #include "crossshard/publication.h"
 #include "crossshard/tickets.h"
 #include "databases.h"
-#include "dropped_edits.h"
 #include "escrow.h"
 #include "exports.h"
 #include "follower.h"
@@ -59,7 +59,6 @@
 #include "logfile.h"
 #include "metrics/colocate_hint.h"
 #include "operations/operations.h"
-#include "overrides.h"
 #include "process/heartbeat.h"
 #include "process/roles.h"
 #include "process/shard_loss.h"
@@ -67,16 +66,11 @@
 #include "relay.h"
 #include "search/saved.h"
 #include "search/search.h"
-#include "secret_files.h"
-#include "settings_sync.h"
 #include "shm/clock.h"
 #include "shm/memory.h"
 #include "snapshots.h"
 #include "status.h"
 #include "upgrade/upgrade.h"
-#include "users_default.h"
-#include "users_file.h"
-#include "users_wait.h"
 #include "wal/damaged.h"
 #include "wal/logfiles.h"
 #include "wal/logswitch.h"
@@ -408,7 +402,7 @@ static void on_tick(struct ev_loop *loop, ev_timer *w, int events)
 	roles_assert_slots(sup);
 	clock_log_step();
 	if (cgroup_tick())
-		settings_sync_follow_machine(sup);
+		settings_sync_follow_machine();
 	memory_measure(sup);
 	heartbeat_tick(sup, elapsed_ms);
 	shard_figures_tick(sup);
@@ -423,19 +417,15 @@ static void on_tick(struct ev_loop *loop, ev_timer *w, int events)
 	gossip_reconcile(sup);
 	search_reconcile(sup);
 	disk_tick(elapsed_ms < 2 * TICK_MS ? elapsed_ms : 2 * TICK_MS);
-	secret_files_tick(sup);
 	audit_log_flush();
 	unsent_files_tick();
 	follower_file_tick(sup);
 	cluster_command_tick(sup);
-	settings_sync_tick(sup);
+	settings_sync_tick(&sup->node);
 	if (sup->node.has_gossip) {
-		if (users_default_needs_restart(sup))
+		if (users_default_needs_restart(&sup->node))
 			upgrade_adopt_local_users(sup);
-		profile_tick(sup,
-			     (users_wait_is_confirmed(sup) ? 0 : PROFILE_USERS_UNCONFIRMED) |
-				     (users_default_is_tentative() ? PROFILE_USERS_TENTATIVE : 0) |
-				     (restore_was_empty() ? PROFILE_RESTORED_EMPTY : 0));
+		profile_tick(&sup->node);
 		restore_watch_tick(sup);
 		import_lease_review(sup);
 		registers_tick(sup);
@@ -510,13 +500,11 @@ static void on_terminate(struct ev_loop *loop, ev_signal *w, int events)
 
 static void on_hangup(struct ev_loop *loop, ev_signal *w, int events)
 {
-	struct supervisor *sup = w->data;
-
 	(void)loop;
 	(void)events;
 	audit_signal(w->signum);
 	log_info("SIGHUP: reloading the configuration");
-	settings_sync_reload(sup, 0);
+	settings_sync_submit(CHANGE_RELOAD, 0, NULL, 0);
 }
 
 static void watch_signals(struct supervisor *sup)
@@ -563,8 +551,6 @@ int node_run(struct supervisor *sup)
 	roles_start(sup);
 	ev_run(sup->node.loop, 0);
 	disk_stop();
-	if (upgrade_is_stopping(&sup->upgrade))
-		overrides_hand_over(sup);
 	log_queue_stop();
 	gossip_stop_dialer(sup);
 	upgrade_exec(sup);

@@ -1,6 +1,6 @@
 /* A file has the value in use, and then the superseded ones from the oldest on. Counts are on one
  * line, and each rule has its own. */
-#include "superseded.h"
+#include "bulkhead/supervisor/superseded.h"
 
 #include <errno.h>
 #include <string.h>
@@ -116,12 +116,12 @@ static bool set(struct settings *s, enum settings_id id, const char *value)
 	return is_valid;
 }
 
-void superseded_replace(const struct supervisor *sup, struct settings *files)
+void superseded_replace(const struct node *node, struct settings *files)
 {
 	char value[SETTINGS_VALUE_MAX];
 
 	for (const struct record *r = records; r < records + RECORDS; r++) {
-		settings_get(&sup->node.settings, r->id, value);
+		settings_get(&node->settings, r->id, value);
 		if (is_superseded_in(files, r->id))
 			(void)set(files, r->id, value);
 	}
@@ -130,11 +130,11 @@ void superseded_replace(const struct supervisor *sup, struct settings *files)
 /* ---- the start ---- */
 
 /* Leaves only the value in use in *text. Returns false if the text is corrupt. */
-static bool parse(struct record *r, const struct supervisor *sup, struct buf *text)
+static bool parse(struct record *r, const struct node *node, struct buf *text)
 {
 	if (text->len == 0 || text->data[text->len - 1] != '\n')
 		return false;
-	struct settings trial = sup->node.settings;
+	struct settings trial = node->settings;
 	bool is_valid = true;
 
 	text->data[text->len - 1] = '\0';
@@ -149,71 +149,70 @@ static bool parse(struct record *r, const struct supervisor *sup, struct buf *te
 	return is_valid;
 }
 
-static void open_record(struct record *r, struct supervisor *sup)
+static void open_record(struct record *r, struct node *node)
 {
-	struct settings *s = &sup->node.settings;
+	struct settings *s = &node->settings;
 	struct buf text = { 0 };
 	const int err = io_read_file(r->file.name, FILE_BYTES_MAX, &text);
 	const bool needs_slots =
 		r->id == SETTING_ID_colocate && cluster_mode(s).has_cluster_protocol;
 
 	r->has_file = err != -ENOENT;
-	if (r->has_file && (err != 0 || !parse(r, sup, &text)))
-		fatal(EX_CONFIG, "cannot read %s/%s: %s; set %s and remove that file",
-		      sup->node.dir, r->file.name, err != 0 ? strerror(-err) : "it is corrupt",
+	if (r->has_file && (err != 0 || !parse(r, node, &text)))
+		fatal(EX_CONFIG, "cannot read %s/%s: %s; set %s and remove that file", node->dir,
+		      r->file.name, err != 0 ? strerror(-err) : "it is corrupt",
 		      settings_name(r->id));
 	if (r->has_file && !needs_slots && (s->is_auto[r->id] || is_superseded_in(s, r->id)))
 		s->is_auto[r->id] = set(s, r->id, text.data);
 	buf_free(&text);
 }
 
-void superseded_open(struct supervisor *sup)
+void superseded_open(struct node *node)
 {
 	for (struct record *r = records; r < records + RECORDS; r++)
-		open_record(r, sup);
+		open_record(r, node);
 }
 
-static void warn_of_configuration(const struct supervisor *sup, enum settings_id id)
+static void warn_of_configuration(const struct node *node, enum settings_id id)
 {
-	const struct settings *given = &sup->node.given_settings;
+	const struct settings *given = &node->given_settings;
 
-	if (id == SETTING_ID_shards && given->shards != (int)sup->node.shards)
+	if (id == SETTING_ID_shards && given->shards != (int)node->shards)
 		log_warn("the configuration has shards = %d, but the node keeps the %u shards of "
 			 "its last reshard; set shards = %u, or run bulkheadctl reshard %d, or "
 			 "remove %s/" SHARDS_NAME " to reshard at the next start",
-			 given->shards, sup->node.shards, sup->node.shards, given->shards,
-			 sup->node.dir);
-	if (id == SETTING_ID_colocate && strcmp(given->colocate, sup->node.settings.colocate) != 0)
+			 given->shards, node->shards, node->shards, given->shards, node->dir);
+	if (id == SETTING_ID_colocate && strcmp(given->colocate, node->settings.colocate) != 0)
 		log_warn("the configuration has colocate '%.64s', but the node keeps the rule of "
 			 "its last reshard; remove %s/" RULE_NAME
 			 " to apply the configured rule at the next start, or set colocate = %s",
-			 given->colocate, sup->node.dir, sup->node.settings.colocate);
+			 given->colocate, node->dir, node->settings.colocate);
 }
 
-void superseded_start(struct supervisor *sup)
+void superseded_start(struct node *node)
 {
-	const struct settings *given = &sup->node.given_settings;
+	const struct settings *given = &node->given_settings;
 
 	for (const struct record *r = records; r < records + RECORDS; r++) {
-		sup->node.settings.is_auto[r->id] = given->is_auto[r->id];
+		node->settings.is_auto[r->id] = given->is_auto[r->id];
 		if (!given->is_auto[r->id] && is_superseded_in(given, r->id))
-			warn_of_configuration(sup, r->id);
+			warn_of_configuration(node, r->id);
 		if (r->has_file)
-			superseded_save(sup, r->id, false);
+			superseded_save(node, r->id, false);
 	}
 }
 
 /* ---- saving ---- */
 
-void superseded_save(const struct supervisor *sup, enum settings_id id, bool will_change)
+void superseded_save(const struct node *node, enum settings_id id, bool will_change)
 {
 	char given[SETTINGS_VALUE_MAX], used[SETTINGS_VALUE_MAX];
-	const bool is_named = !sup->node.given_settings.is_auto[id];
+	const bool is_named = !node->given_settings.is_auto[id];
 	struct record *r = record_of(id);
 	struct buf text = { 0 };
 
-	settings_get(&sup->node.given_settings, id, given);
-	settings_get(&sup->node.settings, id, used);
+	settings_get(&node->given_settings, id, given);
+	settings_get(&node->settings, id, used);
 	if (will_change)
 		add(r, used);
 	if (will_change && is_named)

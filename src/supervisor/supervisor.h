@@ -61,9 +61,8 @@ struct slot {
 	struct channel channel;
 	/* It has its segments and GO: whatever changes from now on must reach it as a message. */
 	bool is_granted;
-	bool has_accused;           /* it said that another role broke a rule */
-	bool is_reaped;             /* it is dead; what it still said is being read */
-	uint64_t config_generation; /* of the newest CONFIG sent to it */
+	bool has_accused; /* it said that another role broke a rule */
+	bool is_reaped;   /* it is dead; what it still said is being read */
 	uint64_t spawned_ns, granted_ns, ready_ns; /* monotonic; 0: not yet */
 	struct control_shard_state announced; /* what proxies were told last about this worker */
 	uint32_t log;               /* number of the log that this worker writes; 0: none */
@@ -187,33 +186,18 @@ struct dialer {
 	uint32_t gossip_generation;
 };
 
-/* The command line, kept for reloads. */
-struct options {
-	int argc;
-	char *const *argv;
-	char *const *environment; /* as it was at the start */
-	const char *start_dir;
-	const char *config_path; /* NULL: none; absolute */
-	bool has_other_files;    /* variables or options name files that hold settings */
-	bool is_check_only;
-	bool is_upgrade_check; /* upgrade/check.h */
-	bool is_in_dir;        /* relative names are looked for in the working directory */
-};
-
-struct settings_sync; /* settings_sync.c */
-struct crash_log;     /* crashes.c */
-struct admin;         /* admin.c */
-struct exports;       /* exports.c */
-struct snapshots;     /* snapshots.c */
-struct archiver;      /* archiver.c */
-struct escrow_agent;  /* escrow.c */
-struct follower;      /* follower.c */
-struct loader;        /* loader.c */
+struct crash_log;    /* crashes.c */
+struct admin;        /* admin.c */
+struct exports;      /* exports.c */
+struct snapshots;    /* snapshots.c */
+struct archiver;     /* archiver.c */
+struct escrow_agent; /* escrow.c */
+struct follower;     /* follower.c */
+struct loader;       /* loader.c */
 
 struct supervisor {
 	struct node node;
 	const struct slot_hooks *slot_hooks;
-	struct options options;
 
 	struct rng rng; /* jitter */
 	int lock_fd;
@@ -240,7 +224,6 @@ struct supervisor {
 	struct checkpoint_watch checkpoint_watch[BH_SHARDS_MAX];
 	struct logswitch log;
 	struct upgrade_state upgrade;
-	struct settings_sync *sync;
 	struct crash_log *crashes;
 	struct admin *admin;
 	struct exports *exports;

@@ -1,7 +1,6 @@
 /* users_merge(): examples, and random histories of members that change one user and exchange their
  * states in any order. BULKHEAD_SEED selects other histories. */
-#include "../../src/config/users_merge.h"
-#include "../../src/config/users_version.h"
+#include "../../src/config/users-local.h"
 
 #include <stdio.h>
 #include <stdlib.h>

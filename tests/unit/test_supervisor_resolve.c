@@ -1,8 +1,6 @@
 /* config_resolve() under random sequences of commands, edits, reloads and starts, beside a model in
  * which the latest statement wins. BULKHEAD_SEED selects other sequences. */
-#include "../../src/config/resolve.h"
-#include "../../src/config/resolve_user.h"
-#include "../../src/config/users.h"
+#include "../../src/config/config-local.h"
 
 #include <stdio.h>
 #include <stdlib.h>

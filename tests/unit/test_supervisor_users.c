@@ -1,6 +1,5 @@
 /* The users as the supervisor keeps them: changes, and what files say. */
-#include "../../src/config/users.h"
-#include "../../src/config/users_text.h"
+#include "../../src/config/users-local.h"
 
 #include <string.h>
 

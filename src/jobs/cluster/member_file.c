@@ -16,10 +16,10 @@
 #include "bulkhead/crdt/history.h"
 #include "bulkhead/mesh/table.h"
 #include "bulkhead/store/vector.h"
+#include "bulkhead/supervisor/colocation.h"
 #include "bulkhead/supervisor/state_file.h"
 
 #include "cluster/former_names.h"
-#include "colocation.h"
 #include "process/roles.h"
 
 #define FILE_NAME MEMBER_FILE_NAME
@@ -344,7 +344,7 @@ void member_file_greet(struct slot *gossip)
 
 	channel_send_tail(&gossip->channel, CONTROL_MEMBERS, &version, sizeof(version),
 			  members.text.data, members.text.len, -1);
-	if (colocation_may_adopt(gossip->sup) && !member_file_may_lack_partitions() &&
+	if (colocation_may_adopt(&gossip->sup->node) && !member_file_may_lack_partitions() &&
 	    !members.table.rule_change.refuses_writes)
 		channel_send(&gossip->channel, CONTROL_COLOCATE, NULL, 0, -1);
 }

@@ -29,12 +29,12 @@
 #include "bulkhead/ipc/shardpage.h"
 #include "bulkhead/log/names.h"
 #include "bulkhead/supervisor/disk.h"
+#include "bulkhead/supervisor/superseded.h"
 
 #include "admin/admin.h"
 #include "archiver.h"
 #include "process/launch.h"
 #include "reshard/reshard-local.h"
-#include "superseded.h"
 
 #define USAGE \
 	"usage: reshard [N] [--colocate RULE] [--dry-run] | reshard --cancel; N is from 1 to 64\n"
@@ -85,9 +85,9 @@ static void begin(struct supervisor *sup, struct request request);
 static void save_settings(const struct reshard *r, bool will_change)
 {
 	if (r->from != r->to)
-		superseded_save(r->sup, SETTING_ID_shards, will_change);
+		superseded_save(&r->sup->node, SETTING_ID_shards, will_change);
 	if (r->changes_rule)
-		superseded_save(r->sup, SETTING_ID_colocate, will_change);
+		superseded_save(&r->sup->node, SETTING_ID_colocate, will_change);
 }
 
 /* As superseded_result(). */

@@ -19,6 +19,7 @@
 #include "bulkhead/base/fault.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/config/changes.h"
 #include "bulkhead/log/names.h"
 #include "bulkhead/mesh/page.h"
 #include "bulkhead/supervisor/disk.h"
@@ -34,7 +35,6 @@
 #include "reshard/reshard.h"
 #include "search/saved.h"
 #include "search/search.h"
-#include "settings_sync.h"
 #include "shm/segments.h"
 #include "wal/logfiles.h"
 
@@ -331,7 +331,7 @@ static void install(struct reshard *r)
 	if (!FAULT_BREAKS("reshard.archive"))
 		archiver_renew(sup);
 	colocate_use(r->rule);
-	settings_sync_set_shards(sup, r->rule);
+	settings_sync_set_shards(r->rule);
 }
 
 /* ---- after it ---- */
@@ -408,7 +408,7 @@ static void begin_serve(struct reshard *r)
 	r->longest_pause_ms = MAX(r->longest_pause_ms, clock_mono_ms() - sw.begun_ms);
 	handshake_retry(sup);
 	search_reconcile(sup); /* the pause does not wait for it to stop or start */
-	settings_sync_continue(sup);
+	settings_sync_continue();
 	sup->node.hooks->switched(&sup->node);
 }
 

@@ -34,12 +34,12 @@
 #include "bulkhead/log/names.h"
 #include "bulkhead/log/newer.h"
 #include "bulkhead/log/rule.h"
+#include "bulkhead/supervisor/colocation.h"
 #include "bulkhead/supervisor/disk.h"
 
 #include "archiver.h"
 #include "cluster/member_file.h"
 #include "cluster/rollback_file.h"
-#include "colocation.h"
 #include "escrow.h"
 #include "exports.h"
 #include "loader.h"
@@ -116,7 +116,8 @@ static void divide_anew(struct supervisor *sup, uint32_t found)
 /* Reads the files each time: a rolled-back load removes them, and resharding creates some. */
 static bool needs_new_rule(struct supervisor *sup)
 {
-	return wal_use_rule(sup->node.dir_fd) && colocation_choose(sup, colocate_current.value);
+	return wal_use_rule(sup->node.dir_fd) &&
+	       colocation_choose(&sup->node, colocate_current.value);
 }
 
 static void change_rule(struct supervisor *sup, const char *stored)
@@ -212,7 +213,7 @@ void logfiles_open(struct supervisor *sup)
 	}
 	if (needs_new_rule(sup) && member_file_may_owe_writes(sup) &&
 	    !member_file_may_lack_partitions())
-		colocation_postpone(sup, colocate_current.value);
+		colocation_postpone(&sup->node, colocate_current.value);
 	if (found != (uint32_t)s->shards && !needs_new_rule(sup))
 		divide_anew(sup, found);
 	if (needs_new_rule(sup))

@@ -17,10 +17,10 @@
 #include "bulkhead/ipc/staged_restore.h"
 #include "bulkhead/log/names.h"
 #include "bulkhead/mesh/table.h"
+#include "bulkhead/supervisor/colocation.h"
 
 #include "cluster/member_file.h"
 #include "cluster/rollback_file.h"
-#include "colocation.h"
 
 #define STAGED_WAL RESTORE_READY_DIR "/" LOG_DIR
 

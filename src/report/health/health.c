@@ -10,6 +10,7 @@
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/json.h"
 #include "bulkhead/base/mem.h"
+#include "bulkhead/config/members.h"
 #include "bulkhead/feed/reader.h"
 #include "bulkhead/ipc/follower.h"
 #include "bulkhead/ipc/searchpage.h"
@@ -19,26 +20,19 @@
 
 #include "admin/audit_log.h"
 #include "archiver.h"
-#include "cluster/profile.h"
 #include "cluster/unsent_files.h"
 #include "cluster_status.h"
-#include "dropped_edits.h"
 #include "follower.h"
 #include "health/checkpoint_watch.h"
 #include "health/request_watch.h"
 #include "health/restore_watch.h"
 #include "health/wal_watch.h"
-#include "overrides.h"
-#include "password.h"
 #include "process/crashes.h"
 #include "process/roles.h"
 #include "relay.h"
 #include "search_report.h"
-#include "secret_files.h"
 #include "slot_report.h"
 #include "upgrade/upgrade.h"
-#include "users_text.h"
-#include "users_wait.h"
 
 enum {
 	PEER_LAG_MS = 10000,      /* as in the alert BulkheadPeerLagging */
@@ -602,39 +596,6 @@ static void check_causality(const struct supervisor *sup, enum mesh_gate gate, s
 			   "consistency-wait has passed, reads may not be causally consistent");
 }
 
-static void check_edits(const struct supervisor *sup, enum edit_gap gap, struct health *h)
-{
-	struct buf names = { 0 };
-	struct users_entry user;
-
-	for (size_t at = 0; users_text_next(dropped_edits_users(), &at, &user);) {
-		if (dropped_edits_gap(sup, &user.name) == gap)
-			buf_printf(&names, "%s%.*s", names.len > 0 ? ", " : "", (int)user.name.len,
-				   user.name.ptr);
-	}
-	buf_append(&names, "", 1);
-	if (names.len > 1)
-		health_add(h, HEALTH_EDIT_DROPPED, names.data,
-			   "an edit of the configured users is not in force; %s",
-			   resolve_user_advice(gap));
-	buf_free(&names);
-}
-
-static void check_users(const struct supervisor *sup, struct health *h)
-{
-	if (users_wait_holds_logins(sup))
-		health_add(h, HEALTH_USERS_AWAITED,
-			   users_wait_is_unanswered(sup) ? USERS_WAIT_ADVICE : "", USERS_WAIT_HELD);
-	else if (users_wait_is_unanswered(sup) || users_wait_lacks_witness(sup))
-		health_add(h, HEALTH_USERS_UNCONFIRMED,
-			   "start the other members, or forget them and remove them from peers",
-			   USERS_WAIT_CAUSE ", revoked logins may work here");
-	if (password_is_ignored(&sup->node.given_users, sup->node.given_settings.requirepass))
-		health_add(h, HEALTH_EDIT_DROPPED, "", PASSWORD_IGNORED);
-	for (enum edit_gap gap = GAP_NONE + 1; gap < GAP__COUNT; gap++)
-		check_edits(sup, gap, h);
-}
-
 static void check_clock(const struct supervisor *sup, struct health *h)
 {
 	for (uint32_t i = 0; i < sup->node.shards && sup->node.has_gossip; i++) {
@@ -725,7 +686,6 @@ void health_evaluate(struct supervisor *sup, struct health *ret)
 	for (uint32_t i = 0; i < sup->node.shards; i++)
 		check_shard(&sup->worker[i], ret);
 	check_clients(sup, ret);
-	check_users(sup, ret);
 	search_report_health(sup, ret, add_text);
 	check_losses(sup, ret);
 	check_oom_kills(ret);
@@ -733,12 +693,6 @@ void health_evaluate(struct supervisor *sup, struct health *ret)
 	if (audit_log_failure())
 		health_add(ret, HEALTH_AUDIT_LOG_FAILED, audit_log_failure(),
 			   "the audit log cannot be written");
-	if (overrides_failure())
-		health_add(ret, HEALTH_OVERRIDES_UNSAVED, overrides_failure(),
-			   OVERRIDES_UNSAVED "; " OVERRIDES_ADVICE);
-	if (secret_files_exposed()[0])
-		health_add(ret, HEALTH_SECRET_EXPOSED, secret_files_exposed(),
-			   "every local user may read a file with secrets; run chmod o= on it");
 	check_saves(sup, ret);
 	check_archive(sup, ret);
 	check_master(sup, ret);

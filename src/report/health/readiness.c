@@ -2,11 +2,11 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/cluster_mode.h"
+#include "bulkhead/config/members.h"
 #include "bulkhead/mesh/page.h"
 #include "bulkhead/store/gate.h"
 
 #include "slot_report.h"
-#include "users_wait.h"
 
 enum { UNREACHABLE_MS = 5000 }; /* as long as primary-port lets a new client wait */
 
@@ -48,6 +48,6 @@ static bool is_cut_off(const struct supervisor *sup)
 
 bool readiness_is_lost(const struct supervisor *sup)
 {
-	return is_loading(sup) || users_wait_holds_logins(sup) ||
+	return is_loading(sup) || users_wait_holds_logins(&sup->node) ||
 	       (sup->node.has_gossip && is_cut_off(sup));
 }

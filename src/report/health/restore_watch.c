@@ -6,9 +6,9 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/log.h"
+#include "bulkhead/config/members.h"
 #include "bulkhead/mesh/page.h"
 
-#include "cluster/profile.h"
 #include "wal/restore.h"
 
 static bool has_looked;

@@ -12,6 +12,7 @@
 
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/num.h"
+#include "bulkhead/config/changes.h"
 #include "bulkhead/ipc/admin.h"
 #include "bulkhead/ipc/staged_restore.h"
 #include "bulkhead/supervisor/notify.h"
@@ -30,7 +31,6 @@
 #include "process/shutdown.h"
 #include "reshard/reshard.h"
 #include "search/search.h"
-#include "settings_sync.h"
 #include "snapshots.h"
 #include "status.h"
 #include "upgrade/upgrade.h"
@@ -255,9 +255,9 @@ static void run_reload(struct admin_client *client, const struct words *args)
 {
 	if (args->n == 1) {
 		log_info("reload requested by an operator");
-		settings_sync_reload(client->sup, client->id);
+		settings_sync_submit(CHANGE_RELOAD, client->id, NULL, 0);
 	} else if (is_word(args, 1, "--dry-run")) {
-		settings_sync_preview(client->sup, client->id, CONFIG_DRY_RUN);
+		settings_sync_submit(CHANGE_DRY_RUN, client->id, NULL, 0);
 	} else {
 		refuse(client, "usage: reload [--dry-run]");
 	}
@@ -268,8 +268,8 @@ static void run_config(struct admin_client *client, const struct words *args)
 	if (!is_word(args, 1, "show") || (args->n > 2 && !is_word(args, 2, "--json")))
 		refuse(client, "usage: config show [--json]");
 	else
-		settings_sync_preview(client->sup, client->id,
-				      args->n > 2 ? CONFIG_SHOW_JSON : CONFIG_SHOW);
+		settings_sync_submit(args->n > 2 ? CHANGE_SHOW_JSON : CHANGE_SHOW, client->id, NULL,
+				     0);
 }
 
 static void run_crash(struct admin_client *client, const struct words *args)

@@ -8,12 +8,12 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/num.h"
+#include "bulkhead/config/changes.h"
 #include "bulkhead/ipc/admin.h"
 
 #include "cluster_status.h"
 #include "health/health.h"
 #include "process/crashes.h"
-#include "settings_sync.h"
 #include "upgrade/upgrade.h"
 
 enum { RESERVATION_MS = 10000 };
@@ -117,14 +117,14 @@ static void run_set(struct admin_client *client, const char *hex)
 	struct buf lines = { 0 };
 
 	if (plan_change(client, hex, &lines))
-		settings_sync_set_for(client->sup, client->id, lines.data, lines.len);
+		settings_sync_submit(CHANGE_SET, client->id, lines.data, lines.len);
 	buf_free(&lines);
 }
 
 static void run_rewrite(struct admin_client *client, const char *unused)
 {
 	(void)unused;
-	settings_sync_rewrite_for(client->sup, client->id);
+	settings_sync_submit(CHANGE_REWRITE, client->id, NULL, 0);
 }
 
 /* ---- the quarantine ---- */

@@ -17,6 +17,7 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/command/numbers.h"
+#include "bulkhead/config/changes.h"
 
 #include "balance/balancer.h"
 #include "cluster/former_names.h"
@@ -31,7 +32,6 @@
 #include "process/roles.h"
 #include "process/shard_loss.h"
 #include "search/search.h"
-#include "settings_sync.h"
 #include "shm/memory.h"
 #include "shm/segments.h"
 #include "wal/logswitch.h"
@@ -119,7 +119,7 @@ static void send_go(struct slot *slot)
 static void grant_worker(struct slot *slot)
 {
 	nodepage_note(slot, true, false);
-	settings_sync_greet(slot);
+	settings_send_greet(&slot->sup->node, slot->role, slot->index);
 	segments_send_worker(slot);
 	early_exit_watch(slot);
 	send_go(slot);
@@ -127,7 +127,7 @@ static void grant_worker(struct slot *slot)
 
 static void grant_gossip(struct slot *slot)
 {
-	settings_sync_greet(slot);
+	settings_send_greet(&slot->sup->node, slot->role, slot->index);
 	segments_send_gossip(slot);
 	member_file_greet(slot);
 	rollback_file_greet(slot);
@@ -138,7 +138,7 @@ static void grant_gossip(struct slot *slot)
 
 static void grant_search(struct slot *slot)
 {
-	settings_sync_greet(slot);
+	settings_send_greet(&slot->sup->node, slot->role, slot->index);
 	segments_send_search(slot);
 	search_greet(slot);
 	quarantine_send(slot);
@@ -167,7 +167,7 @@ static void grant_proxy(struct slot *slot)
 {
 	int err;
 
-	if (!settings_sync_prepare(slot))
+	if (!settings_send_prepare(&slot->sup->node, slot->index))
 		return;
 	err = handover_keeps_link(slot) ? 0 : segments_add_requests(slot);
 	if (err == -EAGAIN) {
@@ -182,7 +182,7 @@ static void grant_proxy(struct slot *slot)
 		return;
 	}
 	nodepage_note(slot, true, false);
-	settings_sync_greet(slot);
+	settings_send_greet(&slot->sup->node, slot->role, slot->index);
 	segments_send_proxy(slot);
 	handshake_send_shard_states(slot);
 	early_exit_watch_channel(slot);

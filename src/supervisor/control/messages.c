@@ -10,9 +10,11 @@
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/fault.h"
 #include "bulkhead/base/log.h"
+#include "bulkhead/config/changes.h"
 #include "bulkhead/ipc/handover.h"
 #include "bulkhead/ipc/import.h"
 #include "bulkhead/ipc/reshard.h"
+#include "bulkhead/supervisor/colocation.h"
 
 #include "admin/audit_log.h"
 #include "admin/member_requests.h"
@@ -22,7 +24,6 @@
 #include "cluster/member_file.h"
 #include "cluster/registers.h"
 #include "cluster/unsent_files.h"
-#include "colocation.h"
 #include "control/handshake.h"
 #include "crossshard/proxydeath.h"
 #include "exports.h"
@@ -35,7 +36,6 @@
 #include "reshard/reshard.h"
 #include "search/saved.h"
 #include "search/search.h"
-#include "settings_sync.h"
 #include "shm/segments.h"
 #include "snapshots.h"
 #include "upgrade/upgrade.h"
@@ -59,7 +59,7 @@ static void on_definitions(struct slot *gossip, const struct control_message *ms
 	struct definition_notice n;
 
 	if (kind == DEFINITION_USER && gossip->sup->node.settings.replicate_users) {
-		settings_sync_peer_users(gossip->sup, in.at, in.left);
+		settings_sync_submit(CHANGE_PEER_USERS, 0, in.at, in.left);
 	} else if (kind == DEFINITION_PROFILE || kind == DEFINITION_IMPORT) {
 		while (definition_batch_next(&in, &n)) {
 			if (registers_accept(kind, &n))
@@ -92,10 +92,7 @@ static void on_ready(struct slot *slot, const struct control_message *msg)
 
 static void on_config_ack(struct slot *slot, const struct control_message *msg)
 {
-	const struct control_config_ack *ack = (const void *)msg->payload;
-
-	settings_sync_acknowledged(slot, ack, (const char *)(ack + 1),
-				   msg->head.len - sizeof(*ack));
+	settings_sync_acknowledged(slot->role, slot->index, msg);
 }
 
 static void on_proxy_dead_ack(struct slot *slot, const struct control_message *msg)
@@ -108,28 +105,20 @@ static void on_ring_drained(struct slot *slot, const struct control_message *msg
 	proxydeath_drained(slot, (const void *)msg->payload);
 }
 
-static void on_settings_set(struct slot *slot, const struct control_message *msg)
+static void on_settings_set(struct slot *proxy, const struct control_message *msg)
 {
-	const struct control_request *request = (const void *)msg->payload;
-
-	settings_sync_set(slot, request, (const char *)(request + 1),
-			  msg->head.len - sizeof(*request));
+	settings_sync_request(CHANGE_SET, proxy->index, msg);
 }
 
-static void on_settings_rewrite(struct slot *slot, const struct control_message *msg)
+static void on_settings_rewrite(struct slot *proxy, const struct control_message *msg)
 {
-	if (FAULT_BREAKS("settings.rewrite"))
-		settings_sync_set(slot, (const void *)msg->payload, "", 0);
-	else
-		settings_sync_rewrite(slot, (const void *)msg->payload);
+	settings_sync_request(FAULT_BREAKS("settings.rewrite") ? CHANGE_SET : CHANGE_REWRITE,
+			      proxy->index, msg);
 }
 
-static void on_users(struct slot *slot, const struct control_message *msg)
+static void on_users(struct slot *proxy, const struct control_message *msg)
 {
-	const struct control_request *request = (const void *)msg->payload;
-
-	settings_sync_users(slot, request, (const char *)(request + 1),
-			    msg->head.len - sizeof(*request));
+	settings_sync_request(CHANGE_USERS, proxy->index, msg);
 }
 
 static void on_shutdown(struct slot *slot, const struct control_message *msg)

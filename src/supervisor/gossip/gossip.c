@@ -10,7 +10,6 @@
 #include "bulkhead/base/io.h"
 #include "bulkhead/base/log.h"
 
-#include "colocation.h"
 #include "process/spawn.h"
 
 enum { DIALER_RETRY_MS = 1000 };

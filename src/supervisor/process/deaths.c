@@ -20,6 +20,7 @@
 #include "bulkhead/base/fault.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/config/changes.h"
 #include "bulkhead/ipc/doorbell.h"
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/ipc/shardpage.h"
@@ -33,7 +34,6 @@
 #include "process/roles.h"
 #include "process/spawn.h"
 #include "search/search.h"
-#include "settings_sync.h"
 #include "shard_figures.h"
 #include "wal/logfiles.h"
 #include "wal/logswitch.h"
@@ -332,7 +332,7 @@ static void buried(struct slot *slot, const struct death *d)
 	}
 	forget_process(slot);
 	restart_observe(slot, RESTART_STOPPED);
-	settings_sync_gone(slot);
+	settings_sync_gone(slot->role, slot->index);
 	if (slot->role == ROLE_WORKER) {
 		proxydeath_worker_gone(slot);
 	} else if (slot->role == ROLE_SEARCH) {

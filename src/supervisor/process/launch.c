@@ -33,9 +33,9 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/base/thread.h"
+#include "bulkhead/config/changes.h"
 #include "bulkhead/ipc/procfd.h"
 
-#include "certificates.h"
 #include "crossshard/proxydeath.h"
 #include "process/deaths.h"
 #include "process/handover.h"

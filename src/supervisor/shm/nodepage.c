@@ -15,10 +15,10 @@
 #include "bulkhead/log/names.h"
 #include "bulkhead/log/rule.h"
 #include "bulkhead/store/arena.h"
+#include "bulkhead/supervisor/colocation.h"
 #include "bulkhead/supervisor/fdstore.h"
 #include "bulkhead/supervisor/notify.h"
 
-#include "colocation.h"
 #include "supervisor.h"
 
 #define STORE_NAME "node"
@@ -151,10 +151,10 @@ static bool is_rule_changed(struct supervisor *sup, char *reason, size_t size)
 		return true;
 	}
 	/* Only the WAL can be rewritten, and after a crash the memory has more. */
-	if (colocation_choose(sup, kept.value) && colocation_was_postponed() &&
+	if (colocation_choose(&sup->node, kept.value) && colocation_was_postponed() &&
 	    page_state(sup) != NODEPAGE_SAVED)
-		colocation_postpone(sup, kept.value);
-	if (!colocation_choose(sup, kept.value))
+		colocation_postpone(&sup->node, kept.value);
+	if (!colocation_choose(&sup->node, kept.value))
 		return false;
 	snprintf(reason, size,
 		 "colocate is '%.200s'%s, but the data in memory was created with '%.200s'",

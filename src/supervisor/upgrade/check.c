@@ -14,15 +14,15 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/command/numbers.h"
+#include "bulkhead/config/upgrade.h"
 #include "bulkhead/ipc/searchpage.h"
 #include "bulkhead/ipc/version.h"
 #include "bulkhead/store/arena.h"
+#include "bulkhead/supervisor/superseded.h"
 
 #include "listeners.h"
 #include "process/probe.h"
 #include "process/spawn.h"
-#include "resolve.h"
-#include "superseded.h"
 
 #define KEEPS_RULE "keeps colocate\n" /* release 0.4.0 requires it in the report */
 

@@ -14,8 +14,6 @@
 
 #include "supervisor.h"
 
-#define UPGRADE_CHECK_OPTION "--check-upgrade"
-
 /* Decides which of the settings that need a restart may change. */
 enum upgrade_scope { UPGRADE_KEEPS_SETTINGS, RESTART_KEEPS_MEMORY, RESTART_MAY_RECOVER };
 

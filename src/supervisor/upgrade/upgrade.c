@@ -32,6 +32,9 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/command/numbers.h"
+#include "bulkhead/config/members.h"
+#include "bulkhead/config/start.h"
+#include "bulkhead/config/upgrade.h"
 #include "bulkhead/ipc/admin.h"
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/ipc/saved_users.h"
@@ -39,6 +42,7 @@
 #include "bulkhead/ipc/shardpage.h"
 #include "bulkhead/ipc/version.h"
 #include "bulkhead/store/arena.h"
+#include "bulkhead/supervisor/colocation.h"
 #include "bulkhead/supervisor/disk.h"
 #include "bulkhead/supervisor/fdstore.h"
 #include "bulkhead/supervisor/inherit.h"
@@ -49,13 +53,11 @@
 #include "archiver.h"
 #include "cluster/member_file.h"
 #include "cluster/rollback_file.h"
-#include "colocation.h"
 #include "escrow.h"
 #include "follower.h"
 #include "gossip/gossip.h"
 #include "listeners.h"
 #include "operations/operations.h"
-#include "overrides.h"
 #include "process/early_exit.h"
 #include "process/handover.h"
 #include "process/probe.h"
@@ -64,8 +66,6 @@
 #include "process/spawn.h"
 #include "snapshots.h"
 #include "upgrade/check.h"
-#include "upgrade/edits.h"
-#include "users_wait.h"
 #include "wal/logswitch.h"
 #include "wal/restore.h"
 
@@ -321,7 +321,7 @@ void upgrade_exec(struct supervisor *sup)
 	if (escrow_is_all_durable(sup))
 		nodepage_note_saved(sup);
 	sup->node.clock_page->start.next_catch_up =
-		sup->upgrade.kind == OPERATION_NODE_RESTART || users_wait_holds_logins(sup)
+		sup->upgrade.kind == OPERATION_NODE_RESTART || users_wait_holds_logins(&sup->node)
 			? MESH_SYNCING
 			: gossip_catch_up(sup);
 	for (uint32_t i = 0; i < sup->node.proxies && client; i++)
@@ -331,7 +331,7 @@ void upgrade_exec(struct supervisor *sup)
 		inherit_note(OPERATOR_NAME, client->fd);
 	}
 	confirm_restore(sup);
-	edits_audit(sup);
+	edits_audit(&sup->node);
 	audit_log_close();
 	log_info("upgrade: executing %s", origin.program);
 	snprintf(text, sizeof(text), "cannot execute %s: %s; the supervisor keeps its version",
@@ -471,7 +471,7 @@ static bool accept_report(struct admin_client *client, const char *report)
 					 : steps);
 		return false;
 	}
-	if (!sup->upgrade.keeps_memory && edits_drop_wal(sup)) {
+	if (!sup->upgrade.keeps_memory && edits_drop_wal(&sup->node)) {
 		snprintf(why + strlen(why), sizeof(why) - strlen(why),
 			 ", and the configuration turns the WAL off");
 		operation_refuse(client, 1, why,
@@ -544,7 +544,7 @@ static void on_disk_timeout(struct disk_job *job)
 	refuse_check((struct disk_check *)job, EX_TEMPFAIL, STALLED);
 }
 
-static void check_programs(struct supervisor *sup, uint64_t client)
+static void check_programs(const struct node *node, uint64_t client)
 {
 	size_t argc = count_strings(origin.argv);
 	char **argv = mem_calloc(argc + 2, sizeof(*argv));
@@ -553,7 +553,7 @@ static void check_programs(struct supervisor *sup, uint64_t client)
 	argv[0] = origin.program;
 	argv[1] = (char *)UPGRADE_CHECK_OPTION;
 	memcpy(argv + 2, origin.argv + 1, (argc - 1) * sizeof(*argv));
-	probe_run(sup, argv, origin.directory, on_checked, client);
+	probe_run(supervisor_of(node), argv, origin.directory, on_checked, client);
 	mem_free(argv);
 }
 
@@ -571,7 +571,7 @@ static void on_disk_tried(struct disk_job *job, int result)
 		 check->sup->node.settings.dir[0] != '/')
 		refuse_check(check, 1, "dir is relative to a directory that no longer exists");
 	else if (check->client != 0)
-		edits_read(check->sup, check_programs, check->client);
+		edits_read(&check->sup->node, check_programs, check->client);
 	mem_free(check);
 }
 
@@ -699,7 +699,7 @@ void upgrade_adopt_rule(struct slot *gossip, const struct control_message *msg)
 		stop_roles(sup, OPERATION_RULE_CHANGE, 0);
 		return;
 	}
-	if (!colocation_may_adopt(sup) ||
+	if (!colocation_may_adopt(&sup->node) ||
 	    !colocate_parse((const char *)msg->payload, msg->head.len, &rule, NULL)) {
 		slot_violation(gossip, "it requested an invalid placement rule");
 		return;

@@ -10,7 +10,7 @@
  * Gossip and the peers can read profiles, so a secret appears only as 16 bits of a hash. That
  * cannot confirm a guessed password, and misses one difference in 65,536.
  */
-#include "cluster/profile.h"
+#include "config-local.h"
 
 #include <stdarg.h>
 
@@ -21,8 +21,7 @@
 #include "bulkhead/store/vector.h"
 
 #include "cluster/registers.h"
-#include "resolve.h"
-#include "users_text.h"
+#include "wal/restore.h"
 
 enum { LISTED_BYTES_MAX = 48 << 10, SHOWN_BYTES_MAX = 64 };
 
@@ -118,17 +117,17 @@ static uint64_t digest_user(const struct users_entry *user)
 	return rules << 16 | (uint16_t)passwords;
 }
 
-static void encode(const struct supervisor *sup, struct buf *out)
+static void encode(const struct node *node, struct buf *out)
 {
 	struct users_entry user;
 	uint64_t unlisted = 0;
 	size_t begin = wire_begin_section(out);
 
 	for (size_t i = 0; i < sizeof(agreed) / sizeof(agreed[0]); i++)
-		put_setting(&sup->node.settings, agreed[i], out);
+		put_setting(&node->settings, agreed[i], out);
 	wire_end_section(out, begin);
 	begin = wire_begin_section(out);
-	for (size_t at = 0; users_text_next(&sup->node.users, &at, &user);) {
+	for (size_t at = 0; users_text_next(&node->users, &at, &user);) {
 		const uint64_t digest = digest_user(&user);
 
 		/* Not out->len, so that equal users are cut at the same name on all nodes. */
@@ -283,17 +282,20 @@ static void note_equal_profiles(void)
 	}
 }
 
-void profile_tick(const struct supervisor *sup, unsigned flags)
+void profile_tick(const struct node *node)
 {
-	const uint32_t node_id = (uint32_t)sup->node.settings.node_id;
+	const unsigned flags = (users_wait_is_confirmed(node) ? 0 : PROFILE_USERS_UNCONFIRMED) |
+			       (users_default_is_tentative() ? PROFILE_USERS_TENTATIVE : 0) |
+			       (restore_was_empty() ? PROFILE_RESTORED_EMPTY : 0);
+	const uint32_t node_id = (uint32_t)node->settings.node_id;
 	const struct definition_notice *published =
 		registers_find(DEFINITION_PROFILE, name_of(&node_id));
 
-	if (own_generation != sup->node.settings_generation || own_flags != flags) {
+	if (own_generation != node->settings_generation || own_flags != flags) {
 		own_flags = flags;
-		own_generation = sup->node.settings_generation;
+		own_generation = node->settings_generation;
 		buf_clear(&own);
-		encode(sup, &own);
+		encode(node, &own);
 	}
 	/* After the clock was set back, a peer can also return the profile of an earlier run. */
 	if (!published || !slice_equals(published->body, slice_of_buf(&own)))

@@ -1,29 +1,29 @@
-/* Chooses the node's placement rule (base/colocate.h), which is then in sup->node.settings. */
+/* Chooses the node's placement rule (base/colocate.h), which is then in node->settings. */
 #ifndef BULKHEAD_SUPERVISOR_COLOCATION_H
 #define BULKHEAD_SUPERVISOR_COLOCATION_H
 
-#include "supervisor.h"
+#include "bulkhead/supervisor/node.h"
 
 #define COLOCATION_MARK_NAME "bulkhead.complete"
 
 /* At the start, before the data is opened. */
-void colocation_open(struct supervisor *sup);
+void colocation_open(struct node *node);
 /* After that, before any role starts. */
-void colocation_start(const struct supervisor *sup);
+void colocation_start(const struct node *node);
 
 /* Resolves `auto` for data that has the rule `stored`. Returns true if the data must be rewritten
  * for another rule. */
-bool colocation_choose(struct supervisor *sup, const char *stored);
+bool colocation_choose(struct node *node, const char *stored);
 
 /* Runs with the rule `stored` instead of the configured one, unless that was adopted. */
-void colocation_postpone(struct supervisor *sup, const char *stored);
+void colocation_postpone(struct node *node, const char *stored);
 bool colocation_is_postponed(void);
 /* Records that the previous run had postponed its change. Before the memory is taken over. */
 void colocation_note_postponed(void);
 bool colocation_was_postponed(void);
 
 /* Returns true if this process may replace its rule with that of its cluster. */
-bool colocation_may_adopt(const struct supervisor *sup);
+bool colocation_may_adopt(const struct node *node);
 void colocation_forbid_adoption(void);
 
 /* Leaves the cluster's rule for the supervisor that this process executes next. Returns 0 or a

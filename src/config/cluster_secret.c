@@ -1,4 +1,4 @@
-#include "cluster/cluster_secret.h"
+#include "config-local.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,15 +1,8 @@
 /* The successor does not know the files as they were before. So this process reads them, and runs
  * the resolver as the successor's start will. */
-#include "upgrade/edits.h"
+#include "config-local.h"
 
 #include <string.h>
-
-#include "admin/audit_log.h"
-#include "config_files.h"
-#include "config_report.h"
-#include "replicated_users.h"
-#include "resolve.h"
-#include "users.h"
 
 /* As the last check has read them. They may be valid only for the successor, and so unknown. */
 static struct {
@@ -22,11 +15,12 @@ static struct {
 static struct buf readers;
 
 struct reader {
+	const struct node *node;
 	edits_fn done;
 	uint64_t tag;
 };
 
-static void on_read(struct supervisor *sup, const char *error, const struct config_loaded *loaded)
+static void on_read(const char *error, const struct config_loaded *loaded)
 {
 	struct reader reader;
 
@@ -37,50 +31,48 @@ static void on_read(struct supervisor *sup, const char *error, const struct conf
 		files.settings = *loaded->settings;
 		users_copy(&files.users, loaded->users);
 	}
-	reader.done(sup, reader.tag);
+	reader.done(reader.node, reader.tag);
 }
 
-void edits_read(struct supervisor *sup, edits_fn done, uint64_t tag)
+void edits_read(struct node *node, edits_fn done, uint64_t tag)
 {
-	const struct reader reader = { done, tag };
+	const struct reader reader = { node, done, tag };
 
 	buf_append(&readers, &reader, sizeof(reader));
-	config_files_run(sup, CONFIG_FILES_LOAD, on_read);
+	config_files_run(node, CONFIG_FILES_LOAD, on_read);
 }
 
 /* The caller calls config_outcome_fini() in either case. */
-static bool foresee(const struct supervisor *sup, struct config_outcome *ret)
+static bool foresee(const struct node *node, struct config_outcome *ret)
 {
 	const struct config_inputs in = { .event = CONFIG_START,
-					  .base = { &sup->node.given_settings,
-						    &sup->node.given_users },
-					  .running = { &sup->node.settings, &sup->node.users },
+					  .base = { &node->given_settings, &node->given_users },
+					  .running = { &node->settings, &node->users },
 					  .files = { &files.settings, &files.users },
-					  .history = replicated_users_history(sup) };
+					  .history = replicated_users_history(node) };
 
 	*ret = (struct config_outcome){ 0 };
 	return files.are_known && config_resolve(&in, ret);
 }
 
-bool edits_drop_wal(const struct supervisor *sup)
+bool edits_drop_wal(const struct node *node)
 {
 	struct config_outcome out;
-	const bool drops = foresee(sup, &out) && !out.settings.appendonly;
+	const bool drops = foresee(node, &out) && !out.settings.appendonly;
 
 	config_outcome_fini(&out);
 	return drops;
 }
 
-void edits_audit(const struct supervisor *sup)
+void edits_audit(const struct node *node)
 {
 	struct config_outcome out;
 
-	if (!sup->node.settings.audit_log[0])
+	if (!node->settings.audit_log[0])
 		return;
 	/* In this order, an edit that removes audit-log is recorded too. */
-	if (foresee(sup, &out))
-		config_report_audit("files", &files.settings, &sup->node.given_settings,
-				    &out.patch);
+	if (foresee(node, &out))
+		config_report_audit("files", &files.settings, &node->given_settings, &out.patch);
 	else
 		audit_log_add(&(struct audit_event){
 			.kind = AUDIT_CHANGE, .result = AUDIT_UNKNOWN, .action = "files" });
