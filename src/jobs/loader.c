@@ -347,7 +347,7 @@ static void on_death(void *owner, const siginfo_t *info)
 		refuse(sup, "the loader was killed");
 	else if (info->si_status != 0)
 		refuse(sup, "see the messages above");
-	else if (crashes_total(sup) != sup->loader->crashes_before)
+	else if (crashes_total(&sup->node) != sup->loader->crashes_before)
 		refuse(sup, "a process crashed during the load");
 	else
 		commit(sup);
@@ -393,7 +393,7 @@ void loader_start(struct supervisor *sup)
 	if (loader->is_started || sup->node.is_stopping)
 		return;
 	log_info("loading %s", loader->path.data);
-	loader->crashes_before = crashes_total(sup);
+	loader->crashes_before = crashes_total(&sup->node);
 	loader->is_started = true;
 	loader->child = (struct child){ .owner = sup, .on_death = on_death };
 	err = spawn(sup);

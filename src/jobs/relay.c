@@ -47,9 +47,9 @@ static uint32_t find_listeners(const struct supervisor *sup, int fds[SETTINGS_AD
 {
 	uint32_t count = 0;
 
-	for (uint32_t i = 0; i < sup->listeners; i++) {
-		if (sup->listener[i].type == LISTENER_PRIMARY)
-			fds[count++] = sup->listener[i].fd;
+	for (uint32_t i = 0; i < sup->node.listeners; i++) {
+		if (sup->node.listener[i].type == LISTENER_PRIMARY)
+			fds[count++] = sup->node.listener[i].fd;
 	}
 	return count;
 }

@@ -1,5 +1,3 @@
-#include "cluster_status.h"
-
 #include <inttypes.h>
 #include <string.h>
 
@@ -7,18 +5,17 @@
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/json.h"
 
-#include "age.h"
-#include "gossip/gossip.h"
+#include "report-local.h"
 
 enum { AGO_SIZE = 48 };
 
-bool cluster_status_read(const struct supervisor *sup, struct figure_source *v)
+bool cluster_status_read(const struct node *node, struct figure_source *v)
 {
-	enum slot_state state = sup->gossip.policy.state;
-	bool is_current = gossippage_status(sup->node.gossip_page, clock_mono_ms(), &v->status);
+	enum slot_state state = role_status(node, ROLE_GOSSIP, 0).state;
+	bool is_current = gossippage_status(node->gossip_page, clock_mono_ms(), &v->status);
 
-	v->status.mesh.catch_up = gossip_catch_up(sup);
-	v->settings = &sup->node.settings;
+	v->status.mesh.catch_up = gossip_catch_up(node);
+	v->settings = &node->settings;
 	v->gossip_state = state == SLOT_UP && !is_current ? "stalled" : slot_state_name(state);
 	v->now_ms = clock_real_ms();
 	return is_current;
@@ -188,24 +185,24 @@ static void text_history(const struct figure_source *v, struct buf *out)
 			   t->late_writes, ago(v, t->late_write_ms, when));
 }
 
-void cluster_status_text(const struct supervisor *sup, struct buf *out)
+void cluster_status_text(const struct node *node, struct buf *out)
 {
 	struct figure_source v;
 	const struct mesh_status *mesh = &v.status.mesh;
 	size_t width = strlen("address");
 
-	(void)cluster_status_read(sup, &v);
+	(void)cluster_status_read(node, &v);
 	buf_printf(out, "node %d of cluster %s: gossip %s, %u of %u peers connected\nconflicts:",
-		   sup->node.settings.node_id, sup->node.settings.cluster_name, v.gossip_state,
+		   node->settings.node_id, node->settings.cluster_name, v.gossip_state,
 		   gossip_status_connected(&v.status), mesh->peer_count);
 	for (unsigned kind = 0; kind < CONFLICT_KINDS; kind++)
 		buf_printf(out, " %s %" PRIu64 "%c", conflict_kind_name(kind),
 			   v.status.totals.conflicts[kind], kind + 1 < CONFLICT_KINDS ? ',' : '\n');
-	if (cluster_mode(&sup->node.settings).merges_causally)
+	if (cluster_mode(&node->settings).merges_causally)
 		buf_printf(out, "consistency: causal (%s)\n", mesh_gate_name(mesh->gate));
 	else
 		buf_printf(out, "consistency: %s\n",
-			   cluster_mode(&sup->node.settings).consistency_name);
+			   cluster_mode(&node->settings).consistency_name);
 	buf_printf(out, "members: %u; this node is %s\n", mesh->members,
 		   describe_state(mesh->member_state));
 	text_protocol(mesh, out);
@@ -265,12 +262,12 @@ static void json_figures(const struct figures *all, struct buf *out)
 		json_end_object(out);
 }
 
-void cluster_status_json(const struct supervisor *sup, struct buf *out)
+void cluster_status_json(const struct node *node, struct buf *out)
 {
 	struct figure_source v;
 	struct figures figures;
 
-	(void)cluster_status_read(sup, &v);
+	(void)cluster_status_read(node, &v);
 	json_begin_object(out, NULL);
 	figures_of_node(&v, &figures);
 	json_figures(&figures, out);

@@ -1,44 +1,26 @@
 # report: health, metrics and status. Part of bulkheadd.
 src_supervisor_libsupervisor_a_SOURCES += \
-	src/report/age.c \
-	src/report/age.h \
+	include/bulkhead/report/report.h \
 	src/report/cluster_status.c \
-	src/report/cluster_status.h \
-	src/report/health/checkpoint_watch.c \
-	src/report/health/checkpoint_watch.h \
 	src/report/health/health.c \
-	src/report/health/health.h \
 	src/report/health/readiness.c \
-	src/report/health/readiness.h \
-	src/report/health/request_watch.c \
-	src/report/health/request_watch.h \
 	src/report/health/restore_watch.c \
-	src/report/health/restore_watch.h \
 	src/report/health/saturation.c \
 	src/report/health/saturation.h \
-	src/report/health/wal_watch.c \
-	src/report/health/wal_watch.h \
+	src/report/health/watch.c \
 	src/report/metrics/colocate_advice.c \
 	src/report/metrics/colocate_advice.h \
 	src/report/metrics/colocate_hint.c \
-	src/report/metrics/colocate_hint.h \
 	src/report/metrics/cross_shard_report.c \
 	src/report/metrics/cross_shard_report.h \
 	src/report/metrics/exposition.c \
-	src/report/metrics/exposition.h \
 	src/report/metrics/hotkeys.c \
-	src/report/metrics/hotkeys.h \
 	src/report/metrics/key_families.c \
 	src/report/metrics/key_families.h \
 	src/report/metrics/spans.c \
-	src/report/metrics/spans.h \
 	src/report/monitor.c \
 	src/report/monitor.h \
+	src/report/report-local.h \
 	src/report/search_report.c \
-	src/report/search_report.h \
-	src/report/shard_figures.c \
-	src/report/shard_figures.h \
 	src/report/slot_report.c \
-	src/report/slot_report.h \
-	src/report/status.c \
-	src/report/status.h
+	src/report/status.c

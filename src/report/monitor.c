@@ -16,9 +16,8 @@
 #include "bulkhead/ipc/monitor.h"
 #include "bulkhead/ipc/spans.h"
 
-#include "metrics/exposition.h"
-#include "metrics/spans.h"
 #include "process/spawn.h"
+#include "report-local.h"
 
 enum { STABLE_MS = 10000, SILENCE_MIN_MS = 2000 };
 
@@ -99,9 +98,9 @@ static void on_request(struct ev_loop *loop, ev_io *w, int events)
 	buf_clear(&m->answer);
 	buf_append(&m->answer, &len, sizeof(len));
 	if (m->mode == MONITOR_OTLP)
-		spans_write(m->sup, &m->answer);
+		spans_write(&m->sup->node, &m->answer);
 	else
-		exposition_write(m->sup, &m->answer);
+		exposition_write(&m->sup->node, &m->answer);
 	len = (uint32_t)(m->answer.len - sizeof(len));
 	memcpy(m->answer.data, &len, sizeof(len));
 	m->sent = 0;
@@ -248,7 +247,7 @@ void monitor_open(struct supervisor *sup)
 	if (sup->node.settings.statsd_address[0] != '\0')
 		open_one(sup, MONITOR_STATSD);
 	if (sup->node.settings.otlp_endpoint[0] != '\0') {
-		spans_open(sup);
+		spans_open(&sup->node);
 		open_one(sup, MONITOR_OTLP);
 	}
 }

@@ -1,5 +1,3 @@
-#include "search_report.h"
-
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -11,9 +9,7 @@
 #include "bulkhead/ipc/proxypage.h"
 #include "bulkhead/ipc/searchpage.h"
 
-#include "process/crashes.h"
-#include "search/search.h"
-#include "shard_figures.h"
+#include "report-local.h"
 
 enum { GAVE_UP_MS = 30000 }; /* for which such a search is reported, unless another one runs */
 enum { WAITING_MS = 5000, DETAIL_MAX = 4 * SEARCHPAGE_NAME_BYTES + 64 };
@@ -23,18 +19,18 @@ static void quote(const char name[SEARCHPAGE_NAME_BYTES], char dst[DETAIL_MAX])
 	crash_escape(name, strnlen(name, SEARCHPAGE_NAME_BYTES), dst, DETAIL_MAX);
 }
 
-bool search_is_changing(const struct slot *slot)
+bool search_is_changing(const struct role_status *slot)
 {
-	const enum slot_state state = slot->policy.state;
+	const bool is_starting = slot->state == SLOT_STARTING || slot->state == SLOT_LOADING;
 
 	return slot->role == ROLE_SEARCH &&
-	       (slot->policy.is_closing || (slot->died_ns == 0 && !slot->is_warned &&
-					    (state == SLOT_STARTING || state == SLOT_LOADING)));
+	       (slot->is_closing ||
+		(is_starting && !slot->has_predecessor && slot->heartbeat == HEARTBEAT_OK));
 }
 
-void search_report_note(const struct supervisor *sup, char *dst, size_t size)
+void search_report_note(const struct node *node, char *dst, size_t size)
 {
-	const struct searchpage *page = sup->node.search_page;
+	const struct searchpage *page = node->search_page;
 	char name[DETAIL_MAX];
 
 	quote(page->building, name);
@@ -54,70 +50,69 @@ static bool is_recent(uint64_t gave_up_ms)
 	return gave_up_ms != 0 && clock_mono_ms() < gave_up_ms + GAVE_UP_MS;
 }
 
-static bool misses_peers_writes(const struct supervisor *sup)
+static bool misses_peers_writes(const struct node *node)
 {
-	for (uint32_t i = 0; i < sup->node.proxies; i++) {
-		if (sup->proxy[i].policy.state == SLOT_UP &&
-		    is_recent(sup->node.proxy_page[i]->barrier_failed_ms))
+	for (uint32_t i = 0; i < node->proxies; i++) {
+		if (role_status(node, ROLE_PROXY, i).state == SLOT_UP &&
+		    is_recent(node->proxy_page[i]->barrier_failed_ms))
 			return true;
 	}
 	return false;
 }
 
-static bool defers_documents(const struct supervisor *sup)
+static bool defers_documents(const struct node *node)
 {
 	enum { RETRIED_MS = 3000 }; /* a worker tries again within this time */
 
-	for (uint32_t i = 0; i < sup->node.shards; i++) {
-		const uint64_t deferred_ms = node_shard_page(&sup->node, i)->search.deferred_ms;
+	for (uint32_t i = 0; i < node->shards; i++) {
+		const uint64_t deferred_ms = node_shard_page(node, i)->search.deferred_ms;
 
 		if (deferred_ms != 0 && clock_mono_ms() < deferred_ms + RETRIED_MS)
 			return true;
 	}
-	return sup->node.search_page->documents_deferred > 0;
+	return node->search_page->documents_deferred > 0;
 }
 
-void search_report_health(const struct supervisor *sup, struct health *h, search_condition_fn add)
+void search_report_health(const struct node *node, struct health *h)
 {
-	const struct searchpage *page = sup->node.search_page;
+	const struct searchpage *page = node->search_page;
 	char detail[DETAIL_MAX];
 
-	if (search_is_starting(sup))
-		add(h, HEALTH_INDEX_BUILDING, "an index is being built",
-		    "the search process starts");
-	if (sup->search.policy.state != SLOT_UP)
+	if (role_status(node, ROLE_SEARCH, 0).state != SLOT_UP)
 		return;
-	if (!cluster_mode(&sup->node.settings).has_all_keys && page->indexes > 0)
-		add(h, HEALTH_INDEX_FAILED, "searches fail under a replication-factor",
-		    "drop the indexes, or return to full replication");
-	if (misses_peers_writes(sup))
-		add(h, HEALTH_SEARCH_WAITING, "searches wait for another primary",
-		    "the last one has failed; see bulkheadctl cluster status");
-	if (defers_documents(sup))
-		add(h, HEALTH_DOCUMENT_DEFERRED,
-		    "searches fail until node-memory has room to index a large document",
-		    "their error names the key");
+	if (!cluster_mode(&node->settings).has_all_keys && page->indexes > 0)
+		health_add(h, HEALTH_INDEX_FAILED,
+			   "drop the indexes, or return to full replication",
+			   "searches fail under a replication-factor");
+	if (misses_peers_writes(node))
+		health_add(h, HEALTH_SEARCH_WAITING,
+			   "the last one has failed; see bulkheadctl cluster status",
+			   "searches wait for another primary");
+	if (defers_documents(node))
+		health_add(h, HEALTH_DOCUMENT_DEFERRED, "their error names the key",
+			   "searches fail until node-memory has room to index a large document");
 	quote(page->failed, detail);
 	if (page->indexes_failed > 0)
-		add(h, HEALTH_INDEX_FAILED, "an index does not fit into memory, its searches fail",
-		    detail);
+		health_add(h, HEALTH_INDEX_FAILED, detail,
+			   "an index does not fit into memory, its searches fail");
 	else if (page->documents_too_large > 0)
-		add(h, HEALTH_INDEX_FAILED,
-		    "an index has a document that is too large; its searches fail and name the key",
-		    detail);
+		health_add(
+			h, HEALTH_INDEX_FAILED, detail,
+			"an index has a document that is too large; its searches fail and name the key");
 	snprintf(detail, sizeof(detail), "%" PRIu64 " s so far", page->waited_ms / 1000);
 	if (page->waited_ms >= WAITING_MS)
-		add(h, HEALTH_SEARCH_WAITING, "searches wait for their index", detail);
+		health_add(h, HEALTH_SEARCH_WAITING, detail, "searches wait for their index");
 	else if (is_recent(page->gave_up_ms))
-		add(h, HEALTH_SEARCH_WAITING, "searches wait for their index",
-		    "the last one has failed after search-wait-ms");
-	search_report_note(sup, detail, sizeof(detail));
+		health_add(h, HEALTH_SEARCH_WAITING, "the last one has failed after search-wait-ms",
+			   "searches wait for their index");
+	search_report_note(node, detail, sizeof(detail));
 	if (page->indexes_building > 0)
-		add(h, HEALTH_INDEX_BUILDING, "an index is being built", detail);
+		health_add(h, HEALTH_INDEX_BUILDING, detail, "an index is being built");
 	if (page->documents_quarantined > 0)
-		add(h, HEALTH_DOCUMENT_QUARANTINED,
-		    "a document has crashed the search process; the searches of its index fail",
-		    "their error names the key; see also bulkheadctl crash list");
+		health_add(
+			h, HEALTH_DOCUMENT_QUARANTINED,
+			"their error names the key; see also bulkheadctl crash list",
+			"a document has crashed the search process; the searches of its index fail");
 }
 
 /* ---- each index ---- */
@@ -129,10 +124,10 @@ struct listed_index {
 };
 
 /* Returns how many there are. */
-static unsigned list_indexes(const struct supervisor *sup, struct listed_index list[INDEX_ROWS_MAX])
+static unsigned list_indexes(const struct node *node, struct listed_index list[INDEX_ROWS_MAX])
 {
-	const struct index_rows *rows = index_rows_of(sup->node.search_page);
-	const uint64_t count = sup->search.policy.state == SLOT_UP ? rows->count : 0;
+	const struct index_rows *rows = index_rows_of(node->search_page);
+	const uint64_t count = role_status(node, ROLE_SEARCH, 0).state == SLOT_UP ? rows->count : 0;
 	unsigned n = 0;
 
 	for (; n < count && n < INDEX_ROWS_MAX; n++) {
@@ -153,11 +148,11 @@ static unsigned list_indexes(const struct supervisor *sup, struct listed_index l
 	return n;
 }
 
-void search_report_text(const struct supervisor *sup, struct buf *out)
+void search_report_text(const struct node *node, struct buf *out)
 {
 	struct listed_index list[INDEX_ROWS_MAX];
-	const unsigned count = list_indexes(sup, list);
-	const uint64_t all = sup->node.search_page->indexes;
+	const unsigned count = list_indexes(node, list);
+	const uint64_t all = node->search_page->indexes;
 
 	if (count > 0)
 		buf_printf(out, "\n%-24s  %-8s  %7s  %12s  %10s\n", "index", "state", "scanned",
@@ -169,10 +164,10 @@ void search_report_text(const struct supervisor *sup, struct buf *out)
 		buf_printf(out, "and %" PRIu64 " more; see FT._LIST\n", all - count);
 }
 
-static void json_indexes(const struct supervisor *sup, struct buf *out)
+static void json_indexes(const struct node *node, struct buf *out)
 {
 	struct listed_index list[INDEX_ROWS_MAX];
-	const unsigned count = list_indexes(sup, list);
+	const unsigned count = list_indexes(node, list);
 
 	json_begin_array(out, "index_list");
 	for (const struct listed_index *ix = list; ix < list + count; ix++) {
@@ -187,10 +182,10 @@ static void json_indexes(const struct supervisor *sup, struct buf *out)
 	json_end_array(out);
 }
 
-static void put_indexes(const struct supervisor *sup, struct metrics_writer *w)
+static void put_indexes(const struct node *node, struct metrics_writer *w)
 {
 	struct listed_index list[INDEX_ROWS_MAX];
-	const unsigned count = list_indexes(sup, list);
+	const unsigned count = list_indexes(node, list);
 
 	metrics_family(w, "index_state_info", "State of an index: ok, building or failed.");
 	for (unsigned i = 0; i < count; i++) {
@@ -212,15 +207,15 @@ static void put_indexes(const struct supervisor *sup, struct metrics_writer *w)
 
 /* ---- the whole process ---- */
 
-void search_report_json(const struct supervisor *sup, struct buf *out)
+void search_report_json(const struct node *node, struct buf *out)
 {
-	if (!sup->node.has_search)
+	if (!node->has_search)
 		return;
 	json_begin_object(out, "search");
-#define FIGURE(name, help) json_put_uint(out, #name, sup->node.search_page->name);
+#define FIGURE(name, help) json_put_uint(out, #name, node->search_page->name);
 #include "bulkhead/ipc/searchpage.def"
 #undef FIGURE
-	json_indexes(sup, out);
+	json_indexes(node, out);
 	json_end_object(out);
 }
 
@@ -230,16 +225,16 @@ static void put(struct metrics_writer *w, const char *name, const char *help, do
 	metrics_sample(w, value);
 }
 
-void search_report_metrics(const struct supervisor *sup, struct metrics_writer *w)
+void search_report_metrics(const struct node *node, struct metrics_writer *w)
 {
-	const struct searchpage *page = sup->node.search_page;
+	const struct searchpage *page = node->search_page;
 
-	if (!sup->node.has_search)
+	if (!node->has_search)
 		return;
 #define FIGURE(name, help) put(w, "search_" #name, help, (double)page->name);
 #include "bulkhead/ipc/searchpage.def"
 #undef FIGURE
 	put(w, "search_cpu_seconds_total", "CPU time of the search process.",
 	    (double)(page->cpu_user_us + page->cpu_sys_us) / 1e6);
-	put_indexes(sup, w);
+	put_indexes(node, w);
 }

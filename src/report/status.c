@@ -1,5 +1,3 @@
-#include "status.h"
-
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -8,29 +6,35 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/json.h"
 #include "bulkhead/supervisor/cgroup.h"
+#include "bulkhead/supervisor/proc.h"
 
-#include "age.h"
 #include "archiver.h"
 #include "cluster/sole_primary.h"
 #include "follower.h"
-#include "gossip/gossip.h"
-#include "health/health.h"
-#include "listeners.h"
-#include "metrics/colocate_hint.h"
 #include "monitor.h"
-#include "process/crashes.h"
-#include "process/roles.h"
 #include "relay.h"
+#include "report-local.h"
 #include "reshard/reshard.h"
-#include "search_report.h"
-#include "shm/memory.h"
-#include "slot_report.h"
 
-static const char *start_name(const struct slot *slot)
+void format_age(uint64_t ms, char *dst, size_t size)
+{
+	uint64_t s = ms / 1000;
+
+	if (s >= 86400)
+		snprintf(dst, size, "%" PRIu64 "d %" PRIu64 "h", s / 86400, s % 86400 / 3600);
+	else if (s >= 3600)
+		snprintf(dst, size, "%" PRIu64 "h %" PRIu64 "m", s / 3600, s % 3600 / 60);
+	else if (s >= 60)
+		snprintf(dst, size, "%" PRIu64 "m %" PRIu64 "s", s / 60, s % 60);
+	else
+		snprintf(dst, size, "%" PRIu64 "s", s);
+}
+
+static const char *start_name(const struct role_status *slot)
 {
 	if (slot->role != ROLE_WORKER || slot->generation == 0)
 		return "-";
-	switch (slot->start.mode) {
+	switch (slot->start_mode) {
 	case START_FRESH:
 		return "fresh";
 	case START_WARM:
@@ -43,25 +47,25 @@ static const char *start_name(const struct slot *slot)
 	return "?";
 }
 
-static const char *node_state(const struct supervisor *sup)
+static const char *node_state(const struct node *node)
 {
-	if (is_shutting_down(&sup->node))
+	if (is_shutting_down(node))
 		return "stopping";
-	if (!sup->node.was_ready)
+	if (!node->was_ready)
 		return "starting";
-	return gossip_catch_up(sup) == MESH_SYNCING ? "syncing" : "ready";
+	return gossip_catch_up(node) == MESH_SYNCING ? "syncing" : "ready";
 }
 
 /* Time since READY, in ms; 0: not ready. */
-static uint64_t up_for_ms(const struct slot *slot)
+static uint64_t up_for_ms(const struct role_status *slot)
 {
 	return slot->ready_ns == 0 ? 0 : (clock_mono_ns() - slot->ready_ns) / 1000000;
 }
 
 /* The node's memory in one line; the figures are those of the last tick. */
-static void text_memory(const struct supervisor *sup, struct buf *out)
+static void text_memory(const struct node *node, struct buf *out)
 {
-	const struct node_memory *m = &sup->node.clock_page->memory;
+	const struct node_memory *m = &node->clock_page->memory;
 	const double mib = 1 << 20;
 
 	buf_printf(out, "memory: %.1f MiB", (double)m->used / mib);
@@ -71,97 +75,100 @@ static void text_memory(const struct supervisor *sup, struct buf *out)
 	if (m->limit != 0 && m->limit == cgroup_memory()->with_swap_bytes)
 		buf_printf(out, ", limited by the cgroup");
 	buf_printf(out, ", arenas %.1f, private %.1f; arena pages of %" PRIu64 " KiB\n",
-		   (double)m->arenas / mib, (double)m->private / mib, sup->arena_page_bytes / 1024);
+		   (double)m->arenas / mib, (double)m->private / mib,
+		   node->arena_page_bytes / 1024);
 }
 
-static void text_archive(const struct supervisor *sup, struct buf *out)
+static void text_archive(const struct node *node, struct buf *out)
 {
-	const struct archive_report *r = archiver_report(sup);
+	const struct archive_report *r = archiver_report(supervisor_of(node));
 	char age[32];
 
 	if (!r)
 		return;
 	format_age(clock_real_ms() - r->reached_ms, age, sizeof(age));
-	buf_printf(out, "archive: %s, %s%s, %.1f MiB pending\n", sup->node.settings.archive,
+	buf_printf(out, "archive: %s, %s%s, %.1f MiB pending\n", node->settings.archive,
 		   r->reached_ms != 0 ? "complete up to the last " : "no restore point yet",
 		   r->reached_ms != 0 ? age : "", (double)r->waiting / (1 << 20));
 	if (r->why[0])
 		buf_printf(out, "archive error: %s\n", r->why);
 }
 
-static void text_import(const struct supervisor *sup, struct buf *out)
+static void text_import(const struct node *node, struct buf *out)
 {
-	const uint32_t importers = sup->node.clock_page->import.holders;
+	const uint32_t importers = node->clock_page->import.holders;
 
-	if (sup->loader)
+	if (supervisor_of(node)->loader)
 		buf_append_str(out, "loading Redis files: clients get LOADING\n");
 	if (importers > 0)
 		buf_printf(out, "import mode: keys do not expire while %u import%s running\n",
 			   importers, importers == 1 ? " is" : "s are");
-	if (sup->node.settings.import_mode)
+	if (node->settings.import_mode)
 		buf_append_str(out,
 			       "import mode: keys do not expire until CONFIG SET import-mode no\n");
 }
 
-static void text_shards(const struct supervisor *sup, struct buf *out)
+static void text_shards(const struct node *node, struct buf *out)
 {
 	buf_printf(out, "\n%-5s  %12s  %12s  %10s\n", "shard", "keys", "memory MiB", "ops/s");
-	for (uint32_t i = 0; i < sup->node.shards; i++) {
-		const struct shard_figures f = shard_figures_read(sup, i);
+	for (uint32_t i = 0; i < node->shards; i++) {
+		const struct shard_figures f = shard_figures_read(node, i);
 
 		buf_printf(out, "%-5u  %12" PRIu64 "  %12.1f  %10" PRIu64 "\n", i, f.keys,
 			   (double)f.used_memory / (1 << 20), f.ops_per_sec);
 	}
 }
 
-void status_text(struct supervisor *sup, struct buf *out)
+void status_text(const struct node *node, struct buf *out)
 {
 	char text[1024], age[32];
 	struct health health;
-	struct slot *slot;
+	struct role_status status;
+	const struct role_status *slot = &status;
 
-	health_evaluate(sup, &health);
-	node_describe(sup, text, sizeof(text));
-	format_age(clock_mono_ms() - sup->node.started_ms, age, sizeof(age));
+	health_evaluate(node, &health);
+	node_describe(node, text, sizeof(text));
+	format_age(clock_mono_ms() - node->started_ms, age, sizeof(age));
 	buf_printf(out,
 		   "%s: %s, pid %d, up %s, settings generation %" PRIu64 ", %" PRIu64 " crashes\n",
-		   health.is_degraded ? "degraded" : node_state(sup), text, (int)getpid(), age,
-		   sup->node.settings_generation, crashes_total(sup));
+		   health.is_degraded ? "degraded" : node_state(node), text, (int)getpid(), age,
+		   node->settings_generation, crashes_total(node));
 	health_write_text(&health, out);
 	health_fini(&health);
-	if (sup->node.is_adopted)
+	if (node->is_adopted)
 		buf_append_str(out, "shared memory was taken over from the previous instance\n");
-	buf_printf(out, "role: %s\n", sole_primary_role(sup));
-	text_memory(sup, out);
-	text_archive(sup, out);
-	text_import(sup, out);
-	reshard_status_text(sup, out);
-	follower_status_text(sup, out);
-	colocate_hint_text(sup, out);
+	buf_printf(out, "role: %s\n", sole_primary_role(supervisor_of(node)));
+	text_memory(node, out);
+	text_archive(node, out);
+	text_import(node, out);
+	reshard_status_text(supervisor_of(node), out);
+	follower_status_text(supervisor_of(node), out);
+	colocate_hint_text(node, out);
 	buf_printf(out, "\n%-10s  %-8s  %8s  %10s  %-8s  %6s  %-5s  %s\n", "role", "state", "pid",
 		   "generation", "up", "deaths", "start", "note");
-	slots_each(slot, i, sup)
+	roles_each(status, i, node)
 	{
 		char note[SLOT_REASON_MAX], pid[16] = "-";
 
-		slot_report_note(slot, note, sizeof(note));
+		slot_report_note(node, slot, note, sizeof(note));
 		format_age(up_for_ms(slot), age, sizeof(age));
 		if (slot->pid > 0)
 			snprintf(pid, sizeof(pid), "%d", (int)slot->pid);
-		buf_printf(out, "%-10s  %-8s  %8s  %10u  %-8s  %6u  %-5s  %s\n", slot_name(slot),
-			   slot_report_state(slot), pid, slot->generation,
-			   slot->ready_ns != 0 ? age : "-", slot->deaths, start_name(slot), note);
+		buf_printf(out, "%-10s  %-8s  %8s  %10u  %-8s  %6u  %-5s  %s\n",
+			   role_slot_name(slot->role, slot->index), slot_report_state(node, slot),
+			   pid, slot->generation, slot->ready_ns != 0 ? age : "-", slot->deaths,
+			   start_name(slot), note);
 	}
-	text_shards(sup, out);
-	search_report_text(sup, out);
+	text_shards(node, out);
+	search_report_text(node, out);
 }
 
 /* ---- JSON
  * ----------------------------------------------------------------------------------------- */
 
-static void json_shard(struct buf *out, const struct slot *worker)
+static void json_shard(struct buf *out, const struct node *node, const struct role_status *worker)
 {
-	const struct shard_figures f = shard_figures_read(worker->sup, worker->index);
+	const struct shard_figures f = shard_figures_read(node, worker->index);
 
 	json_put_uint(out, "keys", f.keys);
 	json_put_uint(out, "used_memory", f.used_memory);
@@ -170,14 +177,14 @@ static void json_shard(struct buf *out, const struct slot *worker)
 	json_put_bool(out, "rejects_writes", f.wal_error != 0);
 }
 
-static void json_slot(struct buf *out, const struct slot *slot)
+static void json_slot(struct buf *out, const struct node *node, const struct role_status *slot)
 {
 	char note[SLOT_REASON_MAX];
 
 	json_begin_row(out);
 	json_put_string(out, "role", role_name(slot->role));
 	json_put_uint(out, "slot", slot->index);
-	json_put_string(out, "state", slot_report_state(slot));
+	json_put_string(out, "state", slot_report_state(node, slot));
 	json_put_int(out, "pid", slot->pid);
 	json_put_uint(out, "generation", slot->generation);
 	json_put_uint(out, "up_ms", up_for_ms(slot));
@@ -188,18 +195,18 @@ static void json_slot(struct buf *out, const struct slot *slot)
 	json_put_uint(out, "still_ms", slot->still_ms);
 	json_put_uint(out, "stale_messages", slot->stale_messages);
 	if (slot->role == ROLE_PROXY)
-		json_put_uint(out, "request_segments", slot_report_request_segments(slot));
+		json_put_uint(out, "request_segments", slot->request_segments);
 	if (slot->role == ROLE_WORKER)
-		json_shard(out, slot);
-	slot_report_note(slot, note, sizeof(note));
+		json_shard(out, node, slot);
+	slot_report_note(node, slot, note, sizeof(note));
 	json_put_string(out, "note", note);
 	json_put_string(out, "reason", slot->reason);
 	json_end_object(out);
 }
 
-static void json_memory(struct buf *out, const struct supervisor *sup)
+static void json_memory(struct buf *out, const struct node *node)
 {
-	const struct node_memory *m = &sup->node.clock_page->memory;
+	const struct node_memory *m = &node->clock_page->memory;
 	static const char *const states[] = { "easy", "tight", "full" };
 	int state = (node_memory_room(m, NODE_TIGHT_PERCENT) < 0) +
 		    (node_memory_room(m, NODE_FULL_PERCENT) < 0);
@@ -216,19 +223,19 @@ static void json_memory(struct buf *out, const struct supervisor *sup)
 	json_put_uint(out, "page_tables", m->page_tables);
 	json_put_uint(out, "private", m->private);
 	json_put_uint(out, "oom_kills", cgroup_oom_kills()->count);
-	json_put_uint(out, "arena_page_bytes", sup->arena_page_bytes);
+	json_put_uint(out, "arena_page_bytes", node->arena_page_bytes);
 	json_end_object(out);
 }
 
-static void json_archive(struct buf *out, const struct supervisor *sup)
+static void json_archive(struct buf *out, const struct node *node)
 {
-	const struct archive_report *r = archiver_report(sup);
+	const struct archive_report *r = archiver_report(supervisor_of(node));
 
 	if (!r)
 		return;
 	json_begin_object(out, "archive");
-	json_put_string(out, "to", sup->node.settings.archive);
-	json_put_int(out, "pid", archiver_pid(sup));
+	json_put_string(out, "to", node->settings.archive);
+	json_put_int(out, "pid", archiver_pid(supervisor_of(node)));
 	json_put_uint(out, "reached_ms", r->reached_ms);
 	json_put_uint(out, "waiting", r->waiting);
 	json_put_uint(out, "copied", r->copied);
@@ -237,54 +244,55 @@ static void json_archive(struct buf *out, const struct supervisor *sup)
 	json_end_object(out);
 }
 
-static void json_import(struct buf *out, const struct supervisor *sup)
+static void json_import(struct buf *out, const struct node *node)
 {
-	const uint32_t importers = sup->node.clock_page->import.holders;
+	const uint32_t importers = node->clock_page->import.holders;
 
-	json_put_bool(out, "import_mode", importers > 0 || sup->node.settings.import_mode);
+	json_put_bool(out, "import_mode", importers > 0 || node->settings.import_mode);
 	json_put_uint(out, "importers", importers);
 }
 
-static void json_listeners(struct buf *out, const struct supervisor *sup)
+static void json_listeners(struct buf *out, const struct node *node)
 {
 	json_begin_array(out, "listeners");
-	for (uint32_t i = 0; i < sup->listeners; i++) {
+	for (uint32_t i = 0; i < node->listeners; i++) {
 		json_begin_object(out, NULL);
-		json_put_string(out, "address", sup->listener[i].text);
-		json_put_string(out, "type", listener_type_name(&sup->listener[i]));
+		json_put_string(out, "address", node->listener[i].text);
+		json_put_string(out, "type", listener_type_name(&node->listener[i]));
 		json_end_object(out);
 	}
 	json_end_array(out);
 }
 
-void status_json(struct supervisor *sup, struct buf *out)
+void status_json(const struct node *node, struct buf *out)
 {
 	struct health health;
-	struct slot *slot;
+	struct role_status status;
+	const struct role_status *slot = &status;
 
 	json_begin_object(out, NULL);
-	json_put_string(out, "state", node_state(sup));
-	health_evaluate(sup, &health);
+	json_put_string(out, "state", node_state(node));
+	health_evaluate(node, &health);
 	health_write_json(&health, out);
 	health_fini(&health);
-	json_put_string(out, "node_role", sole_primary_role(sup));
+	json_put_string(out, "node_role", sole_primary_role(supervisor_of(node)));
 	json_put_int(out, "pid", getpid());
 	json_put_uint(out, "abi", BH_ABI);
-	json_put_uint(out, "up_ms", clock_mono_ms() - sup->node.started_ms);
-	json_put_uint(out, "settings_generation", sup->node.settings_generation);
-	json_put_uint(out, "crashes", crashes_total(sup));
-	json_put_bool(out, "took_over", sup->node.is_adopted);
-	json_memory(out, sup);
-	json_archive(out, sup);
-	json_import(out, sup);
-	search_report_json(sup, out);
-	reshard_status_json(sup, out);
-	follower_status_json(sup, out);
-	colocate_hint_json(sup, out);
-	json_put_string(out, "dir", sup->node.dir);
-	json_listeners(out, sup);
+	json_put_uint(out, "up_ms", clock_mono_ms() - node->started_ms);
+	json_put_uint(out, "settings_generation", node->settings_generation);
+	json_put_uint(out, "crashes", crashes_total(node));
+	json_put_bool(out, "took_over", node->is_adopted);
+	json_memory(out, node);
+	json_archive(out, node);
+	json_import(out, node);
+	search_report_json(node, out);
+	reshard_status_json(supervisor_of(node), out);
+	follower_status_json(supervisor_of(node), out);
+	colocate_hint_json(node, out);
+	json_put_string(out, "dir", node->dir);
+	json_listeners(out, node);
 	json_begin_array(out, "roles");
-	slots_each(slot, i, sup) json_slot(out, slot);
+	roles_each(status, i, node) json_slot(out, node, slot);
 	json_end_rows(out);
 	json_end_document(out);
 }
@@ -304,42 +312,45 @@ static void ps_line(struct buf *out, const char *name, pid_t pid, uint32_t gener
 		   m.table_bytes / 1024);
 }
 
-void status_ps(struct supervisor *sup, struct buf *out)
+void status_ps(const struct node *node, struct buf *out)
 {
-	struct slot *slot;
+	struct role_status status;
+	const struct role_status *slot = &status;
 
 	buf_printf(out, "%8s  %-10s  %10s  %12s  %12s  %12s\n", "pid", "role", "generation",
 		   "private KiB", "shared KiB", "tables KiB");
 	ps_line(out, "supervisor", getpid(), 0);
-	slots_each(slot, i, sup)
+	roles_each(status, i, node)
 	{
 		if (slot->pid > 0)
-			ps_line(out, slot_name(slot), slot->pid, slot->generation);
+			ps_line(out, role_slot_name(slot->role, slot->index), slot->pid,
+				slot->generation);
 	}
-	if (sup->dialer.child.pid > 0)
-		ps_line(out, "dialer", sup->dialer.child.pid, 0);
+	if (supervisor_of(node)->dialer.child.pid > 0)
+		ps_line(out, "dialer", supervisor_of(node)->dialer.child.pid, 0);
 	if (relay_pid() > 0)
 		ps_line(out, "relay", relay_pid(), 0);
-	if (archiver_pid(sup) > 0)
-		ps_line(out, "archiver", archiver_pid(sup), 0);
-	if (follower_pid(sup) > 0)
-		ps_line(out, "follower", follower_pid(sup), 0);
+	if (archiver_pid(supervisor_of(node)) > 0)
+		ps_line(out, "archiver", archiver_pid(supervisor_of(node)), 0);
+	if (follower_pid(supervisor_of(node)) > 0)
+		ps_line(out, "follower", follower_pid(supervisor_of(node)), 0);
 	for (enum monitor_mode mode = 0; mode < MONITOR_MODES; mode++) {
 		if (monitor_pid(mode) > 0)
 			ps_line(out, monitor_name(mode), monitor_pid(mode), 0);
 	}
 }
 
-void status_draw_progress(const struct supervisor *sup)
+void status_draw_progress(const struct node *node)
 {
 	static const char bar[] = "####################";
 	const unsigned width = sizeof(bar) - 1;
 	unsigned loading = 0, least = 1000;
 
-	for (uint32_t i = 0; i < sup->node.shards; i++) {
+	for (uint32_t i = 0; i < node->shards; i++) {
+		const struct role_status worker = role_status(node, ROLE_WORKER, i);
 		uint32_t done;
 
-		if (!slot_report_is_loading(&sup->worker[i], &done))
+		if (!slot_report_is_loading(&worker, &done))
 			continue;
 		loading++;
 		least = done < least ? done : least;

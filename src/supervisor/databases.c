@@ -14,8 +14,6 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/supervisor/disk.h"
 
-#include "shard_figures.h"
-
 #define MARK_NAME "bulkhead.databases"
 
 static bool is_marked; /* at the start */

@@ -134,16 +134,16 @@ static void store_new(struct supervisor *sup, struct kept *kept)
 
 	if (nodepage_is_torn(sup))
 		return;
-	for (uint32_t i = 0; i < sup->listeners; i++) {
-		if (sup->listener[i].is_kept)
+	for (uint32_t i = 0; i < sup->node.listeners; i++) {
+		if (sup->node.listener[i].is_kept)
 			continue;
 		while (kept->is_used[free_name])
 			free_name++;
 		kept->is_used[free_name] = true;
 		store_name(name, free_name);
-		if (fdstore_put(name, sup->listener[i].fd, true) != 0)
+		if (fdstore_put(name, sup->node.listener[i].fd, true) != 0)
 			log_warn("the service manager did not store the listening socket for %s",
-				 sup->listener[i].text);
+				 sup->node.listener[i].text);
 	}
 }
 
@@ -198,7 +198,7 @@ static int open_patiently(const struct addrinfo *address, int backlog, int patie
 static void add(struct supervisor *sup, enum listener_type type, int fd, bool is_kept,
 		const char *text)
 {
-	struct listener *l = &sup->listener[sup->listeners++];
+	struct listener *l = &sup->node.listener[sup->node.listeners++];
 
 	l->type = type;
 	l->fd = fd;
@@ -241,7 +241,7 @@ static void open_unix(struct supervisor *sup, int patience_ms)
 		add(sup, LISTENER_UNIX,
 		    listen_unix("unix", s->unixsocket, mode, s->tcp_backlog, patience_ms), false,
 		    s->unixsocket);
-	if (s->port == 0 && sup->listeners > 0 && !sup->node.is_dir_read_only)
+	if (s->port == 0 && sup->node.listeners > 0 && !sup->node.is_dir_read_only)
 		add(sup, LISTENER_CTL,
 		    listen_unix("unix-ctl", ADMIN_CLIENT_SOCKET_NAME, 0600, s->tcp_backlog,
 				patience_ms),
@@ -350,7 +350,7 @@ void listeners_open(struct supervisor *sup)
 			log_info("%s: this machine has no such address; skipping it", text);
 	}
 	store_new(sup, &kept);
-	if ((s->port != 0 || s->tls_port != 0) && sup->listeners == 0)
+	if ((s->port != 0 || s->tls_port != 0) && sup->node.listeners == 0)
 		fatal(EX_CONFIG, "cannot listen on any address in bind");
 	if (sup->node.has_gossip && s->peer_port != 0)
 		sup->peer_listeners = open_extra_port(sup, "peer", &s->peer_bind, s->peer_port,
@@ -363,8 +363,8 @@ void listeners_open(struct supervisor *sup)
 
 void listeners_close(const struct supervisor *sup)
 {
-	for (uint32_t i = 0; i < sup->listeners; i++) {
-		const struct listener *l = &sup->listener[i];
+	for (uint32_t i = 0; i < sup->node.listeners; i++) {
+		const struct listener *l = &sup->node.listener[i];
 
 		if ((l->type == LISTENER_UNIX || l->type == LISTENER_CTL) && unlink(l->text) != 0)
 			log_warn("cannot remove the Unix socket %s: %m", l->text);
@@ -438,8 +438,8 @@ void listeners_check_trial(const struct supervisor *sup, const char *report, str
 
 		if (sscanf(rest, "%7s %63s", port, host) != 2)
 			continue;
-		for (uint32_t i = 0; i < sup->listeners; i++)
-			is_own |= is_cause(sup->listener[i].fd, error, port, host);
+		for (uint32_t i = 0; i < sup->node.listeners; i++)
+			is_own |= is_cause(sup->node.listener[i].fd, error, port, host);
 		for (uint32_t i = 0; i < sup->peer_listeners; i++)
 			is_own |= is_cause(sup->peer_listener[i], error, port, host);
 		for (uint32_t i = 0; i < sup->admin_listeners; i++)
@@ -460,24 +460,24 @@ const char *listener_type_name(const struct listener *listener)
 	return names[listener->type];
 }
 
-void node_describe(const struct supervisor *sup, char *dst, size_t size)
+void node_describe(const struct node *node, char *dst, size_t size)
 {
 	static const char *const notes[LISTENER_CTL] = { [LISTENER_TLS] = " (TLS)",
 							 [LISTENER_SENTINEL] = " (Sentinel)",
 							 [LISTENER_PRIMARY] = " (to the primary)" };
 	size_t n = 0;
 
-	for (uint32_t i = 0; i < sup->listeners && n < size; i++) {
-		const struct listener *l = &sup->listener[i];
+	for (uint32_t i = 0; i < node->listeners && n < size; i++) {
+		const struct listener *l = &node->listener[i];
 
 		if (l->type != LISTENER_CTL)
 			n += (size_t)snprintf(dst + n, size - n, "%s%s%s", i > 0 ? " " : "",
 					      l->text, notes[l->type] ? notes[l->type] : "");
 	}
-	if (sup->listeners == 0)
+	if (node->listeners == 0)
 		n = (size_t)snprintf(dst, size, "no TCP port");
 	if (n < size)
-		snprintf(dst + n, size - n, ", %u shard%s, %u prox%s", sup->node.shards,
-			 sup->node.shards == 1 ? "" : "s", sup->node.proxies,
-			 sup->node.proxies == 1 ? "y" : "ies");
+		snprintf(dst + n, size - n, ", %u shard%s, %u prox%s", node->shards,
+			 node->shards == 1 ? "" : "s", node->proxies,
+			 node->proxies == 1 ? "y" : "ies");
 }

@@ -20,10 +20,4 @@ void listeners_try(const struct settings *s);
 /* Appends to `errors` the failures in that report which this node's own sockets do not explain. */
 void listeners_check_trial(const struct supervisor *sup, const char *report, struct buf *errors);
 
-/* "tcp", "tls", "sentinel", "primary", "unix" or "ctl". */
-const char *listener_type_name(const struct listener *listener);
-
-/* "127.0.0.1:6379, 2 shards, 1 proxy" */
-void node_describe(const struct supervisor *sup, char *dst, size_t size);
-
 #endif

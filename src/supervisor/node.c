@@ -24,6 +24,7 @@
 #include "bulkhead/base/log_queue.h"
 #include "bulkhead/base/proctitle.h"
 #include "bulkhead/ipc/admin.h"
+#include "bulkhead/report/report.h"
 #include "bulkhead/supervisor/cgroup.h"
 #include "bulkhead/supervisor/disk.h"
 #include "bulkhead/supervisor/notify.h"
@@ -39,7 +40,6 @@
 #include "cluster/registers.h"
 #include "cluster/sole_primary.h"
 #include "cluster/unsent_files.h"
-#include "cluster_status.h"
 #include "control/handshake.h"
 #include "crossshard/publication.h"
 #include "crossshard/tickets.h"
@@ -49,15 +49,10 @@
 #include "follower.h"
 #include "follower_file.h"
 #include "gossip/gossip.h"
-#include "health/checkpoint_watch.h"
-#include "health/request_watch.h"
-#include "health/restore_watch.h"
-#include "health/wal_watch.h"
 #include "listeners.h"
 #include "loader.h"
 #include "loader_wal.h"
 #include "logfile.h"
-#include "metrics/colocate_hint.h"
 #include "operations/operations.h"
 #include "process/heartbeat.h"
 #include "process/roles.h"
@@ -69,7 +64,6 @@
 #include "shm/clock.h"
 #include "shm/memory.h"
 #include "snapshots.h"
-#include "status.h"
 #include "upgrade/upgrade.h"
 #include "wal/damaged.h"
 #include "wal/logfiles.h"
@@ -234,10 +228,10 @@ static void notify_ready(struct supervisor *sup)
 	char text[1024];
 
 	if (!sup->node.was_ready || sup->has_notified || sup->node.is_stopping ||
-	    (gossip_catch_up(sup) == MESH_SYNCING && !awaits_cluster(sup)))
+	    (gossip_catch_up(&sup->node) == MESH_SYNCING && !awaits_cluster(sup)))
 		return;
 	sup->has_notified = true;
-	node_describe(sup, text, sizeof(text));
+	node_describe(&sup->node, text, sizeof(text));
 	if (up == all)
 		notify_send("READY=1\nSTATUS=Running: %s", text);
 	else
@@ -255,7 +249,7 @@ static void become_ready(struct supervisor *sup)
 	escrow_discharge(sup);
 	if (up == all)
 		databases_loaded(sup);
-	node_describe(sup, text, sizeof(text));
+	node_describe(&sup->node, text, sizeof(text));
 	log_info("ready: %s, pid %d", text, (int)getpid());
 	proctitle_set("bulkheadd: %s", text);
 	upgrade_complete(sup, up < all);
@@ -322,7 +316,7 @@ void node_switched(const struct node *node)
 		continue_stop(sup);
 		return;
 	}
-	node_describe(sup, text, sizeof(text));
+	node_describe(&sup->node, text, sizeof(text));
 	proctitle_set("bulkheadd: %s", text);
 	report_status(sup);
 }
@@ -405,12 +399,7 @@ static void on_tick(struct ev_loop *loop, ev_timer *w, int events)
 		settings_sync_follow_machine();
 	memory_measure(sup);
 	heartbeat_tick(sup, elapsed_ms);
-	shard_figures_tick(sup);
-	request_watch_tick(sup, elapsed_ms);
-	wal_watch_tick(sup, elapsed_ms);
-	checkpoint_watch_tick(sup, elapsed_ms);
 	balancer_tick(sup, elapsed_ms);
-	colocate_hint_tick(sup, elapsed_ms);
 	publication_tick(sup, elapsed_ms);
 	tickets_tick(sup);
 	handshake_retry(sup);
@@ -426,7 +415,6 @@ static void on_tick(struct ev_loop *loop, ev_timer *w, int events)
 		if (users_default_needs_restart(&sup->node))
 			upgrade_adopt_local_users(sup);
 		profile_tick(&sup->node);
-		restore_watch_tick(sup);
 		import_lease_review(sup);
 		registers_tick(sup);
 	}
@@ -451,7 +439,7 @@ static void on_tick(struct ev_loop *loop, ev_timer *w, int events)
 	notify_ready(sup);
 	notify_retry();
 	ask_for_patience(sup);
-	status_draw_progress(sup);
+	status_draw_progress(&sup->node);
 }
 
 /* The supervisor lives and turns its loop; what a stuck role needs is its business, not

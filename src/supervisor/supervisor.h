@@ -14,25 +14,17 @@
 #include "bulkhead/base/list.h"
 #include "bulkhead/base/rand.h"
 #include "bulkhead/supervisor/channel.h"
-#include "bulkhead/supervisor/roles.h"
+#include "bulkhead/supervisor/task.h"
 
 #include "crossshard/publication.h"
-#include "health/checkpoint_watch.h"
-#include "health/request_watch.h"
-#include "health/wal_watch.h"
 #include "hooks.h"
 #include "process/child.h"
 #include "process/early_exit.h"
 #include "process/policy.h"
-#include "shard_figures.h"
 #include "shm/nodepage.h"
 #include "upgrade/state.h"
 
 enum {
-	/* port, tls-port, sentinel-port and primary-port; unixsocket and that of bulkheadctl */
-	LISTENERS_MAX = 4 * SETTINGS_ADDRS_MAX + 2,
-	LISTENER_TEXT_MAX = 108, /* the path of a Unix socket */
-
 	HELLO_MS = 10000,    /* exec to HELLO */
 	READY_MS = 60000,    /* GO to READY, where nothing has to be loaded */
 	KILL_MS = 5000,      /* SIGABRT or SIGTERM to SIGKILL */
@@ -141,23 +133,6 @@ struct segments {
 	struct proxy_segments proxy[BH_PROXIES_MAX];
 };
 
-/* The relay gets LISTENER_PRIMARY, and the proxies all others. */
-enum listener_type {
-	LISTENER_TCP,
-	LISTENER_TLS,
-	LISTENER_SENTINEL,
-	LISTENER_PRIMARY,
-	LISTENER_UNIX,
-	LISTENER_CTL,
-};
-
-struct listener {
-	enum listener_type type;
-	int fd;
-	bool is_kept;                 /* it was in the service manager's store already */
-	char text[LISTENER_TEXT_MAX]; /* "127.0.0.1:6379" */
-};
-
 /* memory.c: what the log said last about node-memory. Percent: where the way down is reported. */
 enum memory_state { MEMORY_EASY, MEMORY_TIGHT, MEMORY_FULL };
 enum { MEMORY_TIGHT_UNTIL = 85, MEMORY_FULL_UNTIL = 95 };
@@ -206,8 +181,6 @@ struct supervisor {
 	struct slot worker[BH_SHARDS_MAX];
 	struct slot proxy[BH_PROXIES_MAX];
 	struct segments segments;
-	uint32_t listeners;
-	struct listener listener[LISTENERS_MAX];
 	uint32_t admin_listeners;
 	int admin_listener[SETTINGS_ADDRS_MAX]; /* of admin-port */
 
@@ -218,10 +191,6 @@ struct supervisor {
 
 	struct slot search;
 
-	struct shard_rates rates;
-	struct request_watch request_watch[BH_SHARDS_MAX];
-	struct wal_watch wal_watch[BH_SHARDS_MAX];
-	struct checkpoint_watch checkpoint_watch[BH_SHARDS_MAX];
 	struct logswitch log;
 	struct upgrade_state upgrade;
 	struct crash_log *crashes;
@@ -240,12 +209,11 @@ struct supervisor {
 	bool are_proxies_gone, is_gossip_gone;
 	int exit_code;
 	enum memory_state memory_state;
-	uint64_t memory_lowest;    /* since the node became full; 0: it is not */
-	uint64_t reclaim_steps;    /* of all workers at that time */
-	uint32_t memory_stalled;   /* measurements since then */
-	uint64_t arena_page_bytes; /* that the kernel gave at the last probe; 0: not known */
-	uint32_t last_up;          /* node.c: roles up when the status was reported last */
-	uint64_t patience_ms;      /* node.c: when systemd was asked for patience last */
+	uint64_t memory_lowest;  /* since the node became full; 0: it is not */
+	uint64_t reclaim_steps;  /* of all workers at that time */
+	uint32_t memory_stalled; /* measurements since then */
+	uint32_t last_up;        /* node.c: roles up when the status was reported last */
+	uint64_t patience_ms;    /* node.c: when systemd was asked for patience last */
 	uint64_t last_tick_ms;
 	ev_timer tick, watchdog;
 	ev_signal on_int, on_term, on_quit, on_hup;

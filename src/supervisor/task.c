@@ -1,5 +1,6 @@
 #include "bulkhead/supervisor/task.h"
 
+#include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -53,4 +54,12 @@ void health_add(struct health *h, enum health_kind kind, const char *detail, con
 	memmove(&h->condition[at + 1], &h->condition[at], (h->count - at) * sizeof(c));
 	h->condition[at] = c;
 	h->count++;
+}
+
+struct amount amount(uint64_t n, const char *unit)
+{
+	struct amount a;
+
+	snprintf(a.text, sizeof(a.text), "%" PRIu64 " %s", n, unit);
+	return a;
 }

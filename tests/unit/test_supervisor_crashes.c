@@ -104,7 +104,7 @@ START_TEST(the_list_has_an_end)
 			next_supervisor();
 	}
 	ck_assert_uint_eq(crashes_count(sup), CRASHES_MAX);
-	ck_assert_uint_eq(crashes_total(sup), 3 * CRASHES_MAX + 5);
+	ck_assert_uint_eq(crashes_total(&sup->node), 3 * CRASHES_MAX + 5);
 	ck_assert(crashes_show(sup, 3 * CRASHES_MAX + 5, &out));
 	ck_assert(crashes_show(sup, 2 * CRASHES_MAX + 6, &out));
 	ck_assert(!crashes_show(sup, 2 * CRASHES_MAX + 5, &out));

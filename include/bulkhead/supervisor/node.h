@@ -18,6 +18,7 @@
 #include "bulkhead/ipc/clockpage.h"
 #include "bulkhead/ipc/limits.h"
 #include "bulkhead/ipc/proxypage.h"
+#include "bulkhead/mesh/page.h"
 
 #if defined(HEADER_SSL_H) || defined(OPENSSL_SSL_H) || defined(lua_h)
 #error "the supervisor must not contain OpenSSL or Lua"
@@ -27,6 +28,29 @@ enum { TICK_MS = 200 };
 
 struct node;
 struct shardpage;
+
+enum {
+	/* port, tls-port, sentinel-port and primary-port; unixsocket and that of bulkheadctl */
+	LISTENERS_MAX = 4 * SETTINGS_ADDRS_MAX + 2,
+	LISTENER_TEXT_MAX = 108, /* the path of a Unix socket */
+};
+
+/* The relay gets LISTENER_PRIMARY, and the proxies all others. */
+enum listener_type {
+	LISTENER_TCP,
+	LISTENER_TLS,
+	LISTENER_SENTINEL,
+	LISTENER_PRIMARY,
+	LISTENER_UNIX,
+	LISTENER_CTL,
+};
+
+struct listener {
+	enum listener_type type;
+	int fd;
+	bool is_kept;                 /* it was in the service manager's store already */
+	char text[LISTENER_TEXT_MAX]; /* "127.0.0.1:6379" */
+};
 
 /* Requests from a lower layer to a higher one. All members are required. */
 struct node_hooks {
@@ -68,9 +92,13 @@ struct node {
 	int dir_fd;
 	bool is_dir_read_only; /* a cache without lock, control socket and state files */
 
+	uint32_t listeners;
+	struct listener listener[LISTENERS_MAX];
+
 	uint32_t shards, proxies;
-	bool has_gossip; /* node-id is set */
-	bool has_search; /* there are indexes */
+	uint32_t shard_swaps; /* grows when a reshard replaces the shards */
+	bool has_gossip;      /* node-id is set */
+	bool has_search;      /* there are indexes */
 
 	/* Shared memory. Each part of the clock page has one module that writes it. Other processes
 	 * write the other pages, so what is read there must be validated. */
@@ -78,6 +106,7 @@ struct node {
 	const struct gossippage *gossip_page;
 	const struct searchpage *search_page;
 	const struct proxypage *proxy_page[BH_PROXIES_MAX];
+	uint64_t arena_page_bytes; /* that the kernel gave at the last probe; 0: not known */
 
 	bool is_adopted;     /* the shared memory is an earlier supervisor's */
 	bool is_after_crash; /* the last node in this directory did not end in order */
@@ -90,6 +119,21 @@ struct node {
 /* Returns the header of a shard's page, or a page of zeros while that cannot be mapped. The pointer
  * is valid until a reshard replaces the shards. */
 const struct shardpage *node_shard_page(const struct node *node, uint32_t shard);
+
+/* "tcp", "tls", "sentinel", "primary", "unix" or "ctl". */
+const char *listener_type_name(const struct listener *listener);
+
+/* "127.0.0.1:6379, 2 shards, 1 proxy" */
+void node_describe(const struct node *node, char *dst, size_t size);
+
+/* Returns MESH_CAUGHT_UP on a standalone node. */
+enum mesh_catch_up gossip_catch_up(const struct node *node);
+
+/* Returns the number of crashes since their list was last cleared. */
+uint64_t crashes_total(const struct node *node);
+
+/* Copies n bytes as printable text, so that they cannot control the operator's terminal. */
+void crash_escape(const void *text, size_t n, char *dst, size_t size);
 
 /* Unlike `is_stopping`, this includes the wait for lagging peers that comes before the stop. */
 static inline bool is_shutting_down(const struct node *node)

@@ -3,6 +3,7 @@
 #define BULKHEAD_SUPERVISOR_PROC_H
 
 #include <stdbool.h>
+#include <stdint.h>
 #include <sys/types.h>
 
 /* The state letter of /proc/PID/stat, as ps(1) shows it: R, S, D, T (stopped), t (traced) …; '?' if
@@ -28,5 +29,12 @@ bool proc_is_dumping_core(pid_t pid);
 
 /* Lowers the CPU priority of all threads of `pid`, an unreaped child. Ignores errors. */
 void proc_lower_priority(pid_t pid);
+
+struct process_memory {
+	uint64_t private_bytes, shared_bytes, table_bytes; /* resident; 0 if there is no process */
+};
+
+/* What /proc tells about a process; some 30 us. */
+struct process_memory memory_of_process(pid_t pid);
 
 #endif

@@ -44,6 +44,12 @@ struct role_status {
 	uint64_t spawned_ns, ready_ns;  /* monotonic; 0: not yet */
 	uint32_t deaths;                /* unexpected ones */
 	uint32_t log;                   /* number of the WAL that this worker writes; 0: none */
+	bool has_predecessor;           /* another process has run in this slot */
+	bool is_closing;                /* it is not to be restarted */
+	enum start_mode start_mode;     /* of a worker */
+	uint64_t keys, bytes;           /* that a worker had when it became ready */
+	uint64_t stale_messages;        /* dropped because they were of another generation */
+	uint32_t request_segments;      /* a proxy's own, and those of undrained predecessors */
 	const struct crashpage *crashpage;
 	const char *reason; /* how the last process ended, for people; may be empty */
 };
@@ -55,6 +61,9 @@ bool role_status_at(const struct node *node, uint32_t position, struct role_stat
 
 /* Visits every slot. `status` is a struct role_status, and `i` the slot's position. */
 #define roles_each(status, i, node) for (uint32_t i = 0; role_status_at((node), i, &(status)); i++)
+
+/* Returns the errno for which a shard rejects writes because of its WAL, or 0. */
+int shard_wal_error(const struct node *node, uint32_t shard);
 
 /* Returns "worker 3", in a static buffer that the next call overwrites. */
 const char *role_slot_name(enum role role, uint32_t index);

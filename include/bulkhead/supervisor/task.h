@@ -15,7 +15,10 @@ enum health_kind {
 	HEALTH_KINDS
 };
 
-enum { HEALTH_TEXT_MAX = 384 };
+enum {
+	HEALTH_TEXT_MAX = 384,
+	HEALTH_EVENT_MS = 600000, /* for which an event that leaves no state is reported */
+};
 
 struct health_condition {
 	enum health_kind kind;
@@ -38,6 +41,12 @@ struct health {
 /* Inserts a condition after the others of its kind, unless one of them has the same text. */
 void health_add(struct health *h, enum health_kind kind, const char *detail, const char *format,
 		...) __attribute__((format(printf, 4, 5)));
+
+/* Formats "3 s so far". It is returned by value, so that it can be an argument of health_add(). */
+struct amount {
+	char text[64];
+};
+struct amount amount(uint64_t n, const char *unit);
 
 struct task {
 	/* Runs once, when the shared memory exists and no process has been started. It may block,

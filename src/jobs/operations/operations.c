@@ -24,7 +24,6 @@
 #include "admin/admin.h"
 #include "exports.h"
 #include "follower.h"
-#include "shard_figures.h"
 #include "snapshots.h"
 
 /* ---- what is running ---- */

@@ -62,7 +62,7 @@ void checks_node(struct reshard *r)
 		reshard_fail(r, "%s", conflict.why);
 	for (uint32_t i = 0; i < sup->node.shards; i++) {
 		const struct slot *worker = &sup->worker[i];
-		const int error = shard_figures_read(sup, i).wal_error;
+		const int error = shard_wal_error(&sup->node, i);
 
 		if (worker->policy.state != SLOT_UP || worker->is_frozen)
 			reshard_fail(r, "shard %u is down: its worker is %s", i,
@@ -130,7 +130,8 @@ void checks_resources(struct reshard *r)
 
 	for (uint32_t i = 0; i < sup->node.shards; i++) {
 		data_bytes += node_shard_page(&sup->node, i)->usage.data_bytes;
-		r->keys += shard_figures_read(sup, i).keys;
+		r->keys += shardpage_sum(node_shard_page(&sup->node, i),
+					 node_shard_page(&sup->node, i)->keys);
 	}
 	r->memory_bytes = data_bytes + (uint64_t)r->to * SHARD_BYTES;
 	r->disk_bytes = r->has_wal ? data_bytes + r->disk_reserve : 0;
@@ -207,7 +208,7 @@ const char *checks_obstacle(const struct reshard *r)
 		return "bulkhead-escrow";
 	if (archive && (archive->why[0] || !archive->is_restorable))
 		return "the archive";
-	if (gossip_catch_up(sup) == MESH_SYNCING)
+	if (gossip_catch_up(&sup->node) == MESH_SYNCING)
 		return "a state sync";
 	return NULL;
 }

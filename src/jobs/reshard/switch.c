@@ -323,10 +323,8 @@ static void install(struct reshard *r)
 	shard_set_exchange(sup, &r->spare);
 	nodepage_settle_shards(sup, true);
 	drop_dead_links(sup);
-	shard_figures_reset(sup);
-	memset(sup->request_watch, 0, sizeof(sup->request_watch));
-	memset(sup->wal_watch, 0, sizeof(sup->wal_watch));
-	memset(sup->checkpoint_watch, 0, sizeof(sup->checkpoint_watch));
+	segments_unmap_shard_pages();
+	sup->node.shard_swaps++;
 	escrow_reset(sup);
 	if (!FAULT_BREAKS("reshard.archive"))
 		archiver_renew(sup);

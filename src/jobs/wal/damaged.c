@@ -20,7 +20,6 @@
 #include "operations/operations.h"
 #include "process/early_exit.h"
 #include "process/roles.h"
-#include "shard_figures.h"
 
 enum {
 	RETRY_MS = 5000,

@@ -1,7 +1,5 @@
 /* Other processes write the pages that are read here. A corrupt page gives a wrong report and
  * nothing worse: the only decision that depends on health is whether a rolling restart goes on. */
-#include "health/health.h"
-
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -18,25 +16,14 @@
 #include "bulkhead/supervisor/cgroup.h"
 #include "bulkhead/supervisor/disk.h"
 
-#include "admin/audit_log.h"
 #include "archiver.h"
 #include "cluster/unsent_files.h"
-#include "cluster_status.h"
 #include "follower.h"
-#include "health/checkpoint_watch.h"
-#include "health/request_watch.h"
-#include "health/restore_watch.h"
-#include "health/wal_watch.h"
-#include "process/crashes.h"
-#include "process/roles.h"
 #include "relay.h"
-#include "search_report.h"
-#include "slot_report.h"
-#include "upgrade/upgrade.h"
+#include "report-local.h"
 
 enum {
 	PEER_LAG_MS = 10000,      /* as in the alert BulkheadPeerLagging */
-	REPORTED_MS = 600000,     /* after an event that leaves no state */
 	ARCHIVE_GRACE_MS = 60000, /* beyond two archive intervals */
 };
 
@@ -63,71 +50,39 @@ const char *health_severity_name(enum health_kind kind)
 	return kinds[kind].severity == SEVERITY_ERROR ? "error" : "warning";
 }
 
-/* Returned by value, so that it can be an argument of health_add(). */
-struct amount {
-	char text[64];
-};
-
-static struct amount amount(uint64_t n, const char *unit)
-{
-	struct amount a;
-
-	snprintf(a.text, sizeof(a.text), "%" PRIu64 " %s", n, unit);
-	return a;
-}
-
-static void add_text(struct health *h, enum health_kind kind, const char *text, const char *detail)
-{
-	health_add(h, kind, detail, "%s", text);
-}
-
 /* ---- processes and shards ---- */
 
-static void check_processes(struct supervisor *sup, struct health *h)
+static void check_processes(const struct node *node, struct health *h)
 {
 	char note[SLOT_REASON_MAX];
-	struct slot *slot;
+	struct role_status slot;
 
-	slots_each(slot, i, sup)
+	roles_each(slot, i, node)
 	{
-		if (slot_report_is_up(slot) || search_is_changing(slot))
+		if (slot_report_is_up(node, &slot) || search_is_changing(&slot))
 			continue;
-		slot_report_note(slot, note, sizeof(note));
-		health_add(h, HEALTH_PROCESS_DOWN, note, "%s: %s", slot_name(slot),
-			   slot_report_state(slot));
+		slot_report_note(node, &slot, note, sizeof(note));
+		health_add(h, HEALTH_PROCESS_DOWN, note, "%s: %s",
+			   role_slot_name(slot.role, slot.index), slot_report_state(node, &slot));
 	}
 	if (relay_problem() != NULL)
 		health_add(h, HEALTH_PROCESS_DOWN, "primary-port does not answer", "relay: %s",
 			   relay_problem());
 }
 
-static void check_programs(struct health *h)
-{
-	const char *path = upgrade_find_replaced();
-
-	if (path)
-		health_add(h, HEALTH_UPGRADE_PENDING, path,
-			   "the installed programs differ from the running ones until "
-			   "bulkheadctl upgrade");
-}
-
-static void check_wal(const struct slot *worker, const struct shardpage *page, struct health *h)
+static void check_wal(const struct shardpage *page, uint32_t shard, struct health *h)
 {
 	const uint32_t refusal = log_words_refusal(&page->log);
 	const uint32_t checkpoint_error = page->checkpoint.error;
-	const uint64_t stalled_ms = wal_watch_stalled_ms(worker->sup, worker->index);
 
 	if (refusal != 0)
-		health_add(h, HEALTH_WAL_FAILED, "", "%s: rejects writes, WAL not durable: %s",
-			   slot_name(worker), strerror((int)refusal));
-	if (stalled_ms != 0)
-		health_add(h, HEALTH_WAL_STALLED,
-			   amount(stalled_ms / 1000, "s without progress").text,
-			   "%s: a WAL write or sync is stalled, new writes are not durable",
-			   slot_name(worker));
+		health_add(h, HEALTH_WAL_FAILED, "",
+			   "worker %u: rejects writes, WAL not durable: %s", shard,
+			   strerror((int)refusal));
 	if (checkpoint_error != 0)
-		health_add(h, HEALTH_CHECKPOINT_FAILED, "", "%s: the last checkpoint failed: %s",
-			   slot_name(worker), strerror((int)checkpoint_error));
+		health_add(h, HEALTH_CHECKPOINT_FAILED, "",
+			   "worker %u: the last checkpoint failed: %s", shard,
+			   strerror((int)checkpoint_error));
 }
 
 static const char *memory_limit_name(uint32_t pressure)
@@ -137,113 +92,68 @@ static const char *memory_limit_name(uint32_t pressure)
 	return (pressure & PRESSURE_NODE) ? "node-memory" : "arena-gib";
 }
 
-static bool answers_busy(const struct supervisor *sup, uint32_t shard)
+static void check_shard(const struct node *node, uint32_t shard, struct health *h)
 {
-	for (uint32_t i = 0; i < sup->node.shards; i++) {
-		if (sup->worker[i].policy.state == SLOT_UP &&
-		    node_shard_page(&sup->node, i)->script.shards >> shard & 1)
-			return true;
-	}
-	return false;
-}
-
-static void check_shard(const struct slot *worker, struct health *h)
-{
-	const struct supervisor *sup = worker->sup;
-	const struct shardpage *page = node_shard_page(&sup->node, worker->index);
+	const struct role_status worker = role_status(node, ROLE_WORKER, shard);
+	const struct shardpage *page = node_shard_page(node, shard);
 	const uint64_t busy_shards = page->script.shards;
+	const uint64_t reserved_mib = node->search_page->reserved_bytes >> 20;
 	const uint32_t pressure = page->pressure;
-	const uint64_t stalled_ms = checkpoint_watch_stalled_ms(sup, worker->index);
-	const uint64_t held_ms = request_watch_held_ms(sup, worker->index);
-	const uint64_t busy_ms = saturation_ms(&sup->request_watch[worker->index].saturation);
-	const int disk_error = slot_report_awaited_disk(worker);
+	const int disk_error = slot_report_awaited_disk(node, &worker);
 
 	if (disk_error != 0)
 		health_add(h, HEALTH_WAL_FAILED, "",
-			   "%s: cannot recover until its WAL is writable: %s", slot_name(worker),
+			   "worker %u: cannot recover until its WAL is writable: %s", shard,
 			   strerror(disk_error));
-	if (worker->policy.state != SLOT_UP)
+	if (worker.state != SLOT_UP)
 		return; /* the page describes its predecessor */
-	if (worker->log != 0)
-		check_wal(worker, page, h);
-	if (stalled_ms != 0)
-		health_add(
-			h, HEALTH_DISK_STALLED, amount(stalled_ms / 1000, "s so far").text,
-			"%s: a disk does not respond: writing a checkpoint or snapshot is stalled",
-			slot_name(worker));
-	for (uint32_t i = 0; i < sup->node.shards; i++) {
+	if (worker.log != 0)
+		check_wal(page, shard, h);
+	for (uint32_t i = 0; i < node->shards; i++) {
 		if (busy_shards >> i & 1)
 			health_add(h, HEALTH_SHARD_BUSY, "",
 				   "worker %u: answers BUSY while a %s runs; see %s KILL", i,
 				   page->script.is_function ? "function" : "script",
 				   page->script.is_function ? "FUNCTION" : "SCRIPT");
 	}
-	if (held_ms != 0 && !answers_busy(sup, worker->index))
-		health_add(h, HEALTH_LONG_REQUEST, amount(held_ms / 1000, "s so far").text,
-			   "%s: one request or transaction holds the shard, other requests wait",
-			   slot_name(worker));
-	if (busy_ms != 0)
-		health_add(h, HEALTH_WORKER_SATURATED, amount(busy_ms / 1000, "s so far").text,
-			   "%s: uses a whole CPU; add shards with bulkheadctl reshard N, unless "
-			   "bulkheadctl hotkeys shows one hot key",
-			   slot_name(worker));
-	const uint64_t reserved_mib = sup->node.search_page->reserved_bytes >> 20;
-
 	if (pressure != 0)
 		health_add(h, HEALTH_OUT_OF_MEMORY,
 			   reserved_mib != 0 ? amount(reserved_mib, "MiB reserved for search").text
 					     : "",
-			   "%s: rejects writes with OOM: %s is reached", slot_name(worker),
+			   "worker %u: rejects writes with OOM: %s is reached", shard,
 			   memory_limit_name(pressure));
 }
 
-static void check_clients(const struct supervisor *sup, struct health *h)
+static void check_clients(const struct node *node, struct health *h)
 {
 	const int64_t now_s = (int64_t)(clock_real_ms() / 1000);
 	uint64_t connected = 0, on_sentinel = 0;
 
-	for (uint32_t i = 0; i < sup->node.proxies; i++) {
-		const struct proxypage *page = sup->node.proxy_page[i];
+	for (uint32_t i = 0; i < node->proxies; i++) {
+		const struct proxypage *page = node->proxy_page[i];
 
-		if (sup->proxy[i].policy.state != SLOT_UP)
+		if (role_status(node, ROLE_PROXY, i).state != SLOT_UP)
 			continue;
 		connected += page->stats.connected_clients;
 		on_sentinel += page->stats.sentinel_clients;
-		if (sup->node.settings.tls_port != 0 && page->tls_expiry_s != 0 &&
+		if (node->settings.tls_port != 0 && page->tls_expiry_s != 0 &&
 		    page->tls_expiry_s < now_s)
 			health_add(h, HEALTH_CERTIFICATE_EXPIRED, "",
 				   "the TLS certificate has expired");
 	}
-	if (connected >= (uint64_t)sup->node.settings.maxclients)
+	if (connected >= (uint64_t)node->settings.maxclients)
 		health_add(h, HEALTH_MAX_CLIENTS, amount(connected, "clients").text,
 			   "maxclients is reached, new connections are rejected");
-	if (on_sentinel >= (uint64_t)sup->node.settings.sentinel_maxclients)
+	if (on_sentinel >= (uint64_t)node->settings.sentinel_maxclients)
 		health_add(h, HEALTH_MAX_CLIENTS, amount(on_sentinel, "clients").text,
 			   "sentinel-maxclients is reached, new Sentinel connections are rejected");
-}
-
-static void check_losses(const struct supervisor *sup, struct health *h)
-{
-	const struct shard_loss loss = crashes_last_loss(sup, LOSS_OF_KEYS),
-				part = crashes_last_loss(sup, LOSS_OF_PART);
-
-	if (loss.count != 0 && clock_mono_ms() - loss.mono_ms < REPORTED_MS)
-		health_add(h, HEALTH_DATA_LOST, amount(loss.count, "so far").text,
-			   "shard %u has lost its keys in a crash, because it has no WAL",
-			   loss.shard);
-	if (part.count != 0 && clock_mono_ms() - part.mono_ms < REPORTED_MS)
-		health_add(
-			h, HEALTH_DATA_LOST, amount(part.count, "so far").text,
-			"shard %u has lost its part of a cross-shard write, which crashed it twice; "
-			"see bulkheadctl crash list",
-			part.shard);
 }
 
 static void check_oom_kills(struct health *h)
 {
 	const struct oom_kills *kills = cgroup_oom_kills();
 
-	if (kills->count != 0 && clock_mono_ms() - kills->last_ms < REPORTED_MS)
+	if (kills->count != 0 && clock_mono_ms() - kills->last_ms < HEALTH_EVENT_MS)
 		health_add(h, HEALTH_OOM_KILLED, amount(kills->count, "so far").text,
 			   "the OOM killer has ended %s; add memory, or lower node-memory",
 			   kills->victim);
@@ -261,10 +171,10 @@ static void check_disk(struct health *h)
 
 /* ---- copies of the data ---- */
 
-static void check_saves(const struct supervisor *sup, struct health *h)
+static void check_saves(const struct node *node, struct health *h)
 {
-	const struct clockpage *page = sup->node.clock_page;
-	const struct settings *s = &sup->node.settings;
+	const struct clockpage *page = node->clock_page;
+	const struct settings *s = &node->settings;
 
 	if (s->appendonly ? s->rdb_on_save && page->exports.has_failed : page->snapshots.has_failed)
 		health_add(h, HEALTH_SAVE_FAILED, "",
@@ -278,11 +188,11 @@ static void check_saves(const struct supervisor *sup, struct health *h)
 			   "pending cross-shard transactions cannot be saved; see the server log");
 }
 
-static void check_archive(const struct supervisor *sup, struct health *h)
+static void check_archive(const struct node *node, struct health *h)
 {
-	const struct archive_report *r = archiver_report(sup);
+	const struct archive_report *r = archiver_report(supervisor_of(node));
 	const uint64_t now_ms = clock_real_ms();
-	uint64_t behind_ms = clock_mono_ms() - sup->node.started_ms;
+	uint64_t behind_ms = clock_mono_ms() - node->started_ms;
 
 	if (!r)
 		return;
@@ -291,22 +201,21 @@ static void check_archive(const struct supervisor *sup, struct health *h)
 	if (r->why[0])
 		health_add(h, HEALTH_ARCHIVE_FAILED, r->why,
 			   "the archive is failing, new writes are not backed up");
-	else if (behind_ms >
-		 2000 * (uint64_t)sup->node.settings.archive_interval + ARCHIVE_GRACE_MS)
+	else if (behind_ms > 2000 * (uint64_t)node->settings.archive_interval + ARCHIVE_GRACE_MS)
 		health_add(h, HEALTH_ARCHIVE_BEHIND,
 			   amount(behind_ms / 1000, "s without a new restore point").text,
 			   "the archive is behind, new writes are not backed up");
 }
 
-static void check_redis_replicas(const struct supervisor *sup, struct health *h)
+static void check_redis_replicas(const struct node *node, struct health *h)
 {
 	const struct proxypage *pages[BH_PROXIES_MAX];
-	const struct feed_node node = { .proxies = pages, .proxy_count = sup->node.proxies };
+	const struct feed_node feed = { .proxies = pages, .proxy_count = node->proxies };
 	struct feed_replica r;
 
-	for (uint32_t i = 0; i < sup->node.proxies; i++)
-		pages[i] = sup->node.proxy_page[i];
-	for (unsigned at = 0; feed_next_replica(&node, &at, &r);) {
+	for (uint32_t i = 0; i < node->proxies; i++)
+		pages[i] = node->proxy_page[i];
+	for (unsigned at = 0; feed_next_replica(&feed, &at, &r);) {
 		if (r.problem[0] != '\0')
 			health_add(h, HEALTH_REDIS_REPLICA_BEHIND, r.problem,
 				   "the Redis replica %s:%u is not following", r.host, r.port);
@@ -317,30 +226,30 @@ static void check_redis_replicas(const struct supervisor *sup, struct health *h)
 	}
 }
 
-static void check_master(const struct supervisor *sup, struct health *h)
+static void check_master(const struct node *node, struct health *h)
 {
-	const struct node_follower *link = &sup->node.clock_page->follower;
+	const struct node_follower *link = &node->clock_page->follower;
 
-	if (!sup->node.settings.replicaof[0] && link->is_partial)
+	if (!node->settings.replicaof[0] && link->is_partial)
 		health_add(h, HEALTH_REPLICA_LOADING, "REPLICAOF NO ONE accepts the data",
 			   "a full sync from a former master is incomplete, clients get LOADING");
-	if (!sup->node.settings.replicaof[0])
+	if (!node->settings.replicaof[0])
 		return;
 	if (link->is_partial)
-		health_add(h, HEALTH_REPLICA_LOADING, follower_failure(sup),
+		health_add(h, HEALTH_REPLICA_LOADING, follower_failure(supervisor_of(node)),
 			   "the full sync from %s is incomplete, clients get LOADING",
-			   sup->node.settings.replicaof);
+			   node->settings.replicaof);
 	else if (link->state != FOLLOWER_CONNECTED)
-		health_add(h, HEALTH_MASTER_LINK_DOWN, follower_failure(sup),
+		health_add(h, HEALTH_MASTER_LINK_DOWN, follower_failure(supervisor_of(node)),
 			   "the link to the master %s is down, clients %s",
-			   sup->node.settings.replicaof,
-			   sup->node.settings.replica_serve_stale_data ? "read old data"
-								       : "get MASTERDOWN");
+			   node->settings.replicaof,
+			   node->settings.replica_serve_stale_data ? "read old data"
+								   : "get MASTERDOWN");
 	if (link->skipped > 0)
 		health_add(h, HEALTH_REPLICA_INCOMPLETE,
 			   amount(link->skipped, "keys or commands").text,
 			   "data of the master %s was skipped, a promotion would lose it",
-			   sup->node.settings.replicaof);
+			   node->settings.replicaof);
 }
 
 /* ---- the cluster ---- */
@@ -385,12 +294,12 @@ static bool are_replicas_barred(const struct mesh_routes *routes, unsigned p)
 	return has_replica;
 }
 
-unsigned health_count_barred(const struct supervisor *sup, bool is_own_only)
+unsigned health_count_barred(const struct node *node, bool is_own_only)
 {
 	static struct mesh_routes routes;
 	unsigned count = 0;
 
-	if (gossippage_routes(sup->node.gossip_page, &routes) == 0 || !routes.has_primary)
+	if (gossippage_routes(node->gossip_page, &routes) == 0 || !routes.has_primary)
 		return 0;
 	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
 		const unsigned primary = routes.primary[p];
@@ -398,16 +307,16 @@ unsigned health_count_barred(const struct supervisor *sup, bool is_own_only)
 		if (primary == ROUTE_NONE || (is_own_only && primary != 0))
 			continue;
 		/* Under a replication factor, owners that all have 0 do replace each other. */
-		if (cluster_mode(&sup->node.settings).has_all_keys ||
+		if (cluster_mode(&node->settings).has_all_keys ||
 		    routes.node[primary].priority != 0)
 			count += are_replicas_barred(&routes, p);
 	}
 	return count;
 }
 
-static void check_priorities(const struct supervisor *sup, struct health *h)
+static void check_priorities(const struct node *node, struct health *h)
 {
-	const unsigned count = health_count_barred(sup, false);
+	const unsigned count = health_count_barred(node, false);
 
 	if (count > 0)
 		health_add(
@@ -524,7 +433,7 @@ static void check_history(const struct gossip_status *status, struct health *h)
 		health_add(h, HEALTH_LATE_WRITES, amount(totals->late_writes, "writes").text,
 			   "writes of a member that was away were lost or merged out of order; see "
 			   "CRDT.CONFLICTS");
-	if (status->mesh.revived_id != 0 && status->mesh.revived_min_ago < REPORTED_MS / 60000)
+	if (status->mesh.revived_id != 0 && status->mesh.revived_min_ago < HEALTH_EVENT_MS / 60000)
 		health_add(
 			h, HEALTH_FORGOTTEN_WRITES, "",
 			"this node copied data from node %u that the cluster had discarded or lost "
@@ -547,7 +456,7 @@ static void check_majority(const struct mesh_status *mesh, struct health *h)
 
 static void check_torn(const struct mesh_status *mesh, struct health *h)
 {
-	if (mesh->torn_s_ago != 0 && mesh->torn_s_ago <= REPORTED_MS / 1000)
+	if (mesh->torn_s_ago != 0 && mesh->torn_s_ago <= HEALTH_EVENT_MS / 1000)
 		health_add(
 			h, HEALTH_DATA_LOST, "",
 			"this node became primary, and may have half of a transaction whose rest no "
@@ -582,11 +491,11 @@ static void check_catch_up(const struct mesh_status *mesh, bool is_current, stru
 			   "the node has not caught up with its peers, clients may read old data");
 }
 
-static void check_causality(const struct supervisor *sup, enum mesh_gate gate, struct health *h)
+static void check_causality(const struct node *node, enum mesh_gate gate, struct health *h)
 {
-	for (uint32_t i = 0; i < sup->node.shards; i++) {
-		if (shardpage_is_gated(node_shard_page(&sup->node, i)) &&
-		    !clockpage_is_repairing(sup->node.clock_page, i))
+	for (uint32_t i = 0; i < node->shards; i++) {
+		if (shardpage_is_gated(node_shard_page(node, i)) &&
+		    !clockpage_is_repairing(node->clock_page, i))
 			gate = MESH_GATE_CLOSED;
 	}
 	if (gate == MESH_GATE_CLOSED)
@@ -596,11 +505,11 @@ static void check_causality(const struct supervisor *sup, enum mesh_gate gate, s
 			   "consistency-wait has passed, reads may not be causally consistent");
 }
 
-static void check_clock(const struct supervisor *sup, struct health *h)
+static void check_clock(const struct node *node, struct health *h)
 {
-	for (uint32_t i = 0; i < sup->node.shards && sup->node.has_gossip; i++) {
-		if (sup->worker[i].policy.state != SLOT_UP &&
-		    sup->node.gossip_page->clock_check == CLOCK_CHECK_AHEAD)
+	for (uint32_t i = 0; i < node->shards && node->has_gossip; i++) {
+		if (role_status(node, ROLE_WORKER, i).state != SLOT_UP &&
+		    node->gossip_page->clock_check == CLOCK_CHECK_AHEAD)
 			health_add(h, HEALTH_CLOCK_AHEAD, CLOCK_AHEAD_ADVICE, CLOCK_AHEAD_TEXT);
 	}
 }
@@ -614,96 +523,83 @@ static void check_import(const struct node_import *import, struct health *h)
 			"an import is running, the writes of other clients get READONLY");
 }
 
-static void check_restore(struct health *h)
+static void check_replicas(const struct node *node, struct health *h)
 {
-	if (restore_watch_missing() > 0)
-		health_add(h, HEALTH_RESTORE_INCOMPLETE, RESTORE_MISSING_ADVICE,
-			   RESTORE_MISSING_FORMAT, restore_watch_missing());
-}
+	unsigned good =
+		gossippage_good_peers(node->gossip_page, &node->settings, clock_mono_ms(), NULL);
 
-static void check_replicas(const struct supervisor *sup, struct health *h)
-{
-	unsigned good = gossippage_good_peers(sup->node.gossip_page, &sup->node.settings,
-					      clock_mono_ms(), NULL);
+	for (uint32_t i = 0; i < node->proxies; i++) {
+		const struct proxypage *page = node->proxy_page[i];
 
-	for (uint32_t i = 0; i < sup->node.proxies; i++) {
-		const struct proxypage *page = sup->node.proxy_page[i];
-
-		good += feed_good_replicas(&page, 1, &sup->node.settings);
+		good += feed_good_replicas(&page, 1, &node->settings);
 	}
-	if (good < settings_min_replicas(&sup->node.settings))
+	if (good < settings_min_replicas(&node->settings))
 		health_add(h, HEALTH_TOO_FEW_REPLICAS,
 			   amount(good, "connected and up to date").text,
 			   "fewer good peers than min-replicas-to-write, writes get NOREPLICAS");
 }
 
-static void check_cluster(const struct supervisor *sup, struct health *h)
+static void check_cluster(const struct node *node, struct health *h)
 {
 	struct figure_source view;
 	bool is_current;
 
-	if (!sup->node.has_gossip || !sup->node.was_ready)
+	if (!node->has_gossip || !node->was_ready)
 		return;
-	if (sup->node.clock_page->is_changing_rule)
+	if (node->clock_page->is_changing_rule)
 		health_add(
 			h, HEALTH_RULE_CHANGING, "",
 			"writes are refused until all members have the new colocate rule; restart or "
 			"forget the others");
-	if (sup->node.clock_page->leaving_since_ms != 0)
+	if (node->clock_page->leaving_since_ms != 0)
 		health_add(
 			h, HEALTH_NOT_A_MEMBER, "",
 			"the node is leaving its cluster or was removed, and refuses writes; see "
 			"bulkheadctl cluster status");
 	/* Without a current status, gossip is reported as a process that is not up. */
-	is_current = cluster_status_read(sup, &view);
+	is_current = cluster_status_read(node, &view);
 	if (is_current) {
 		check_mesh(&view.status.mesh, h);
-		check_priorities(sup, h);
+		check_priorities(node, h);
 		check_torn(&view.status.mesh, h);
 	}
-	if (is_current && sup->node.settings.primary_port != 0)
+	if (is_current && node->settings.primary_port != 0)
 		check_primary_port(&view.status.mesh, h);
 	check_history(&view.status, h);
 	check_unsent(h);
-	if (is_current && !cluster_mode(&sup->node.settings).has_consensus)
+	if (is_current && !cluster_mode(&node->settings).has_consensus)
 		check_majority(&view.status.mesh, h);
 	check_catch_up(&view.status.mesh, is_current, h);
-	if (gossippage_refuses_reads(sup->node.gossip_page, clock_mono_ms()))
+	if (gossippage_refuses_reads(node->gossip_page, clock_mono_ms()))
 		health_add(
 			h, HEALTH_CATCHING_UP, "",
 			"the replica lacks the rest of a transaction, reads of those keys get LOADING");
-	if (cluster_mode(&sup->node.settings).merges_causally)
-		check_causality(sup, is_current ? view.status.mesh.gate : MESH_GATE_OPEN, h);
+	if (cluster_mode(&node->settings).merges_causally)
+		check_causality(node, is_current ? view.status.mesh.gate : MESH_GATE_OPEN, h);
 }
 
 /* ---- the result ---- */
 
-void health_evaluate(struct supervisor *sup, struct health *ret)
+void health_evaluate(const struct node *node, struct health *ret)
 {
-	*ret = (struct health){ .state = is_shutting_down(&sup->node) ? "stopping" : "starting" };
-	check_processes(sup, ret);
-	check_programs(ret);
-	for (uint32_t i = 0; i < sup->node.shards; i++)
-		check_shard(&sup->worker[i], ret);
-	check_clients(sup, ret);
-	search_report_health(sup, ret, add_text);
-	check_losses(sup, ret);
+	*ret = (struct health){ .state = is_shutting_down(node) ? "stopping" : "starting" };
+	check_processes(node, ret);
+	for (uint32_t i = 0; i < node->shards; i++)
+		check_shard(node, i, ret);
+	tasks_check_health(node, ret);
+	check_clients(node, ret);
+	search_report_health(node, ret);
 	check_oom_kills(ret);
 	check_disk(ret);
-	if (audit_log_failure())
-		health_add(ret, HEALTH_AUDIT_LOG_FAILED, audit_log_failure(),
-			   "the audit log cannot be written");
-	check_saves(sup, ret);
-	check_archive(sup, ret);
-	check_master(sup, ret);
-	check_redis_replicas(sup, ret);
-	check_replicas(sup, ret);
-	check_clock(sup, ret);
-	check_restore(ret);
-	check_import(&sup->node.clock_page->import, ret);
-	check_cluster(sup, ret);
-	tasks_check_health(&sup->node, ret);
-	if (!sup->node.was_ready || is_shutting_down(&sup->node))
+	check_saves(node, ret);
+	check_archive(node, ret);
+	check_master(node, ret);
+	check_redis_replicas(node, ret);
+	check_replicas(node, ret);
+	check_clock(node, ret);
+	check_import(&node->clock_page->import, ret);
+	check_cluster(node, ret);
+	if (!node->was_ready || is_shutting_down(node))
 		return;
 	ret->is_degraded =
 		ret->count > 0 && kinds[ret->condition[0].kind].severity == SEVERITY_ERROR;

@@ -1,42 +1,39 @@
-#include "health/readiness.h"
-
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/config/members.h"
 #include "bulkhead/mesh/page.h"
 #include "bulkhead/store/gate.h"
 
-#include "slot_report.h"
+#include "report-local.h"
 
 enum { UNREACHABLE_MS = 5000 }; /* as long as primary-port lets a new client wait */
 
-static bool is_loading(const struct supervisor *sup)
+static bool is_loading(const struct node *node)
 {
-	if (sup->node.clock_page->follower.is_partial)
+	if (node->clock_page->follower.is_partial)
 		return true;
-	if (sup->node.has_gossip &&
-	    gossippage_refuses_reads(sup->node.gossip_page, clock_mono_ms()))
+	if (node->has_gossip && gossippage_refuses_reads(node->gossip_page, clock_mono_ms()))
 		return true;
-	for (uint32_t i = 0; i < sup->node.shards; i++) {
-		const struct shardpage *page = node_shard_page(&sup->node, i);
+	for (uint32_t i = 0; i < node->shards; i++) {
+		const struct shardpage *page = node_shard_page(node, i);
 
 		if (gate_has(page, GATE_MERGING))
 			return true;
-		if (cluster_mode(&sup->node.settings).merges_causally && shardpage_is_gated(page) &&
-		    !clockpage_is_repairing(sup->node.clock_page, i))
+		if (cluster_mode(&node->settings).merges_causally && shardpage_is_gated(page) &&
+		    !clockpage_is_repairing(node->clock_page, i))
 			return true;
 	}
 	return false;
 }
 
-static bool is_cut_off(const struct supervisor *sup)
+static bool is_cut_off(const struct node *node)
 {
 	static struct mesh_routes routes;
 	static struct gossip_status status;
-	const struct gossippage *page = sup->node.gossip_page;
+	const struct gossippage *page = node->gossip_page;
 	const uint64_t now_ms = clock_mono_ms();
-	const bool needs_primary = sup->node.settings.primary_port != 0 ||
-				   cluster_mode(&sup->node.settings).reads_need_primary;
+	const bool needs_primary = node->settings.primary_port != 0 ||
+				   cluster_mode(&node->settings).reads_need_primary;
 
 	if (gossippage_routes(page, &routes) == 0 || !routes.has_primary)
 		return false;
@@ -46,8 +43,8 @@ static bool is_cut_off(const struct supervisor *sup)
 	return needs_primary && status.mesh.primary.unreachable_ms > UNREACHABLE_MS;
 }
 
-bool readiness_is_lost(const struct supervisor *sup)
+bool readiness_is_lost(const struct node *node)
 {
-	return is_loading(sup) || users_wait_holds_logins(&sup->node) ||
-	       (sup->node.has_gossip && is_cut_off(sup));
+	return is_loading(node) || users_wait_holds_logins(node) ||
+	       (node->has_gossip && is_cut_off(node));
 }

@@ -1,23 +1,22 @@
 /* No node can tell by itself whether --empty is safe, because the members are restored one by one.
  * So each that was restored without data says so in its profile, and looks at the others' once all
  * members are up. It looks only once: later moves can give any partition to such nodes alone. */
-#include "health/restore_watch.h"
-
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/config/members.h"
 #include "bulkhead/mesh/page.h"
 
+#include "report-local.h"
 #include "wal/restore.h"
+
+#define MISSING_FORMAT \
+	"the keys of %u partitions are missing, all their nodes were restored with --empty"
+#define MISSING_ADVICE \
+	"restore the cluster again with more archives, or restart this node to accept that"
 
 static bool has_looked;
 static unsigned missing;
-
-unsigned restore_watch_missing(void)
-{
-	return missing;
-}
 
 static bool has_archive(uint32_t node_id)
 {
@@ -27,15 +26,15 @@ static bool has_archive(uint32_t node_id)
 }
 
 /* Returns false if it is too early to tell. */
-static bool find_restored(const struct supervisor *sup, struct partset *ret)
+static bool find_restored(const struct node *node, struct partset *ret)
 {
 	static struct gossip_status status;
 	static struct mesh_routes routes;
 	const struct mesh_status *mesh = &status.mesh;
-	const bool has_all_keys = cluster_mode(&sup->node.settings).has_all_keys;
+	const bool has_all_keys = cluster_mode(&node->settings).has_all_keys;
 	unsigned flags;
 
-	if (!gossippage_status(sup->node.gossip_page, clock_mono_ms(), &status) ||
+	if (!gossippage_status(node->gossip_page, clock_mono_ms(), &status) ||
 	    mesh->catch_up != MESH_CAUGHT_UP)
 		return false;
 	for (const struct mesh_peer_status *p = mesh->peer; p < mesh->peer + mesh->peer_count;
@@ -47,7 +46,7 @@ static bool find_restored(const struct supervisor *sup, struct partset *ret)
 	}
 	if (has_all_keys)
 		return true;
-	if (gossippage_routes(sup->node.gossip_page, &routes) == 0 ||
+	if (gossippage_routes(node->gossip_page, &routes) == 0 ||
 	    routes.node_count < mesh->members || mesh->placement.unavailable > 0)
 		return false;
 	for (unsigned i = 1; i < routes.node_count; i++) {
@@ -59,14 +58,21 @@ static bool find_restored(const struct supervisor *sup, struct partset *ret)
 	return true;
 }
 
-void restore_watch_tick(const struct supervisor *sup)
+void restore_watch_tick(const struct node *node)
 {
 	struct partset restored = { 0 };
 
-	if (!restore_was_empty() || has_looked || !find_restored(sup, &restored))
+	if (!restore_was_empty() || has_looked || !find_restored(node, &restored))
 		return;
 	has_looked = true;
 	missing = BH_PARTITIONS - partset_count(&restored);
 	if (missing > 0)
-		log_warn(RESTORE_MISSING_FORMAT "; " RESTORE_MISSING_ADVICE, missing);
+		log_warn(MISSING_FORMAT "; " MISSING_ADVICE, missing);
+}
+
+void restore_watch_check_health(const struct node *node, struct health *h)
+{
+	(void)node;
+	if (missing > 0)
+		health_add(h, HEALTH_RESTORE_INCOMPLETE, MISSING_ADVICE, MISSING_FORMAT, missing);
 }

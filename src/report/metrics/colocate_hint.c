@@ -4,8 +4,6 @@
  *
  * The counts fade, so the hint outlasts its load for a while,
  * but not under a load that does not need it. */
-#include "metrics/colocate_hint.h"
-
 #include <string.h>
 #include <sys/param.h>
 
@@ -15,7 +13,7 @@
 #include "bulkhead/base/mem.h"
 
 #include "metrics/colocate_advice.h"
-#include "metrics/hotkeys.h"
+#include "report-local.h"
 
 enum {
 	/* A cross-shard request costs about three others, so this is nearly half of the work. */
@@ -35,7 +33,7 @@ static struct {
 	} seen[BH_PROXIES_MAX];
 	bool has_seen;
 	double requests, cross_shard; /* they fade */
-	uint32_t shard_set;           /* that all this is about */
+	uint32_t shard_swaps;         /* that all this is about */
 	bool is_sample_current;       /* it began with those shards */
 	uint64_t next_ms;
 	struct colocate_advice advice;
@@ -47,15 +45,15 @@ static bool dominates(void)
 	       100 * hint.cross_shard >= SHARE_PERCENT * hint.requests;
 }
 
-static bool has_hint(const struct supervisor *sup)
+static bool has_hint(const struct node *node)
 {
-	return dominates() && hint.shard_set == sup->segments.node_map->shard_set &&
+	return dominates() && hint.shard_swaps == node->shard_swaps &&
 	       hint.advice.value[0] != '\0' && 100 * hint.advice.cured_share >= CURED_PERCENT;
 }
 
 /* ---- measuring ---- */
 
-static void on_samples(struct supervisor *sup, const struct key_samples *sets, unsigned count)
+static void on_samples(const struct node *node, const struct key_samples *sets, unsigned count)
 {
 	struct key_families *families = key_families_create(sets, count);
 	double cross_shard = 0;
@@ -65,19 +63,19 @@ static void on_samples(struct supervisor *sup, const struct key_samples *sets, u
 			cross_shard += families->request[i].weight;
 	}
 	if (hint.is_sample_current && cross_shard >= REQUESTS_MIN) {
-		colocate_advise(families, sup->node.settings.colocate, &hint.advice);
+		colocate_advise(families, node->settings.colocate, &hint.advice);
 		hint.next_ms = clock_mono_ms() + PAUSE_MS;
 	}
 	mem_free(families);
 }
 
 /* Returns the increase of the proxies' counters, which CONFIG RESETSTAT may have cleared. */
-static struct counts read_counters(const struct supervisor *sup)
+static struct counts read_counters(const struct node *node)
 {
 	struct counts more = { 0 };
 
-	for (uint32_t i = 0; i < sup->node.proxies; i++) {
-		const struct proxy_stats *stats = &sup->node.proxy_page[i]->stats;
+	for (uint32_t i = 0; i < node->proxies; i++) {
+		const struct proxy_stats *stats = &node->proxy_page[i]->stats;
 		struct counts now = { .requests = stats->requests }, *seen = &hint.seen[i];
 
 		for (unsigned kind = 0; kind < REQUEST_CLASSES; kind++)
@@ -93,26 +91,26 @@ static struct counts read_counters(const struct supervisor *sup)
 	return more;
 }
 
-void colocate_hint_tick(struct supervisor *sup, uint32_t elapsed_ms)
+void colocate_hint_tick(const struct node *node)
 {
-	const double kept = (double)FADE_MS / (FADE_MS + elapsed_ms);
+	const double kept = (double)FADE_MS / (FADE_MS + node->tick_ms);
 
-	if (hint.shard_set != sup->segments.node_map->shard_set) {
+	if (hint.shard_swaps != node->shard_swaps) {
 		memset(&hint, 0, sizeof(hint));
-		hint.shard_set = sup->segments.node_map->shard_set;
+		hint.shard_swaps = node->shard_swaps;
 	}
-	const struct counts more = read_counters(sup);
+	const struct counts more = read_counters(node);
 
 	hint.requests = hint.requests * kept + (double)more.requests;
 	hint.cross_shard = hint.cross_shard * kept + (double)more.cross_shard;
 	if (more.cross_shard == 0 || !dominates() || clock_mono_ms() < hint.next_ms ||
-	    sup->node.has_reshard || cluster_mode(&sup->node.settings).has_cluster_protocol)
+	    node->has_reshard || cluster_mode(&node->settings).has_cluster_protocol)
 		return;
 	const uint64_t seconds =
-		MIN((uint64_t)SAMPLE_REQUESTS * elapsed_ms / 1000 / more.cross_shard + 1,
+		MIN((uint64_t)SAMPLE_REQUESTS * node->tick_ms / 1000 / more.cross_shard + 1,
 		    SAMPLE_S_MAX);
 
-	if (hotkeys_sample(sup, seconds, on_samples))
+	if (hotkeys_sample(node, seconds, on_samples))
 		hint.is_sample_current = true;
 }
 
@@ -131,12 +129,12 @@ static bool has_word(const char *text, const char *word, size_t len)
 }
 
 /* Appends the patterns that the advice adds, and a NUL. They are printable ASCII. */
-static void append_new_patterns(const struct supervisor *sup, struct buf *out)
+static void append_new_patterns(const struct node *node, struct buf *out)
 {
 	for (const char *at = hint.advice.value; *at; at += *at == ' ') {
 		const size_t n = strcspn(at, " ");
 
-		if (!has_word(sup->node.settings.colocate, at, n))
+		if (!has_word(node->settings.colocate, at, n))
 			buf_printf(out, "%s%.*s", out->len > 0 ? " " : "", (int)n, at);
 		at += n;
 	}
@@ -148,29 +146,29 @@ static double share(void)
 	return MIN(hint.cross_shard / hint.requests, 1);
 }
 
-void colocate_hint_text(const struct supervisor *sup, struct buf *out)
+void colocate_hint_text(const struct node *node, struct buf *out)
 {
 	struct buf patterns = { 0 };
 
-	if (!has_hint(sup))
+	if (!has_hint(node))
 		return;
-	append_new_patterns(sup, &patterns);
+	append_new_patterns(node, &patterns);
 	buf_printf(out,
 		   "cross-shard: %.0f %% of the requests; %.0f %% of those would need one "
 		   "shard with: %s\n",
 		   100 * share(), 100 * hint.advice.cured_share, patterns.data);
-	colocate_advice_write_remedy(&hint.advice, &sup->node.settings, out);
+	colocate_advice_write_remedy(&hint.advice, &node->settings, out);
 	buf_free(&patterns);
 }
 
-void colocate_hint_json(const struct supervisor *sup, struct buf *out)
+void colocate_hint_json(const struct node *node, struct buf *out)
 {
 	struct buf patterns = { 0 }, command = { 0 };
 
-	if (!has_hint(sup))
+	if (!has_hint(node))
 		return;
-	append_new_patterns(sup, &patterns);
-	if (!cluster_mode(&sup->node.settings).is_member)
+	append_new_patterns(node, &patterns);
+	if (!cluster_mode(&node->settings).is_member)
 		colocate_advice_write_command(&hint.advice, &command);
 	buf_append(&command, "", 1);
 	json_begin_object(out, "cross_shard");

@@ -3,8 +3,6 @@
  *
  * Names and labels are an interface: dashboards and alerts depend on them.
  */
-#include "metrics/exposition.h"
-
 #include <stddef.h>
 #include <string.h>
 
@@ -15,13 +13,7 @@
 #include "bulkhead/metrics/writer.h"
 
 #include "cluster/sole_primary.h"
-#include "cluster_status.h"
-#include "gossip/gossip.h"
-#include "health/health.h"
-#include "health/readiness.h"
-#include "process/crashes.h"
-#include "search_report.h"
-#include "slot_report.h"
+#include "report-local.h"
 
 #ifndef PACKAGE_VERSION
 #define PACKAGE_VERSION "unversioned"
@@ -31,8 +23,8 @@ enum { FINE_STEP = 1, COARSE_STEP = 2 }; /* histogram bounds grow by 2 or by 4 *
 
 struct scrape {
 	struct metrics_writer w;
-	struct supervisor *sup;
-	struct node_view node;
+	const struct node *node;
+	struct node_view view;
 	const struct proxypage *proxies[BH_PROXIES_MAX];
 	struct totals totals;
 };
@@ -67,43 +59,53 @@ static void put_info(struct scrape *s, const char *label, const char *value)
 
 /* ---- the node ---- */
 
-static bool is_any_up(const struct slot *slots, uint32_t n)
+static bool is_any_up(const struct node *node, enum role role)
 {
-	for (uint32_t i = 0; i < n; i++) {
-		if (slot_report_is_up(&slots[i]))
+	struct role_status slot;
+
+	roles_each(slot, i, node)
+	{
+		if (slot.role == role && slot_report_is_up(node, &slot))
 			return true;
 	}
 	return false;
 }
 
+static const struct role_status *slot_at(const struct node *node, unsigned position)
+{
+	static struct role_status slot;
+
+	(void)role_status_at(node, position, &slot);
+	return &slot;
+}
+
 static void put_node(struct scrape *s)
 {
-	struct supervisor *sup = s->sup;
-	const bool is_ready = sup->node.was_ready && !is_shutting_down(&sup->node) &&
-			      gossip_catch_up(sup) != MESH_SYNCING &&
-			      is_any_up(sup->proxy, sup->node.proxies) &&
-			      is_any_up(sup->worker, sup->node.shards);
+	const struct node *node = s->node;
+	const bool is_ready = node->was_ready && !is_shutting_down(node) &&
+			      gossip_catch_up(node) != MESH_SYNCING &&
+			      is_any_up(node, ROLE_PROXY) && is_any_up(node, ROLE_WORKER);
 
 	metrics_family(&s->w, "build_info", "Version of the supervisor.");
 	put_info(s, "version", PACKAGE_VERSION);
 	put(s, "ready",
 	    "1 if the node has caught up and is not cut off, and a proxy and a shard are up.",
-	    is_ready && !readiness_is_lost(sup));
+	    is_ready && !readiness_is_lost(node));
 	put(s, "primary", "1 if the node is the one that takes all writes.",
-	    sole_primary_check(sup, is_ready));
+	    sole_primary_check(supervisor_of(node), is_ready));
 	metrics_family(&s->w, "role_info", "Role of the node, as in bulkheadctl status.");
-	put_info(s, "role", sole_primary_role(sup));
+	put_info(s, "role", sole_primary_role(supervisor_of(node)));
 	put(s, "uptime_seconds", "Time since the supervisor started.",
-	    (double)(clock_mono_ms() - sup->node.started_ms) / 1e3);
+	    (double)(clock_mono_ms() - node->started_ms) / 1e3);
 	put_count(s, "crashes_total", "Entries added to bulkheadctl crash list.",
-		  crashes_total(sup));
+		  crashes_total(node));
 	put_count(s, "node_memory_used_bytes", "Memory of all processes and shared segments.",
-		  s->node.clock->memory.used);
+		  s->view.clock->memory.used);
 	put_count(s, "node_memory_limit_bytes",
 		  "node-memory, or the cgroup's limit if that is lower; 0 is no limit.",
-		  s->node.clock->memory.limit);
+		  s->view.clock->memory.limit);
 	put_count(s, "maxmemory_bytes", "The setting maxmemory; 0 is no limit.",
-		  sup->node.settings.maxmemory);
+		  node->settings.maxmemory);
 }
 
 static void label_condition(struct scrape *s, enum health_kind kind)
@@ -117,7 +119,7 @@ static void put_health(struct scrape *s)
 	unsigned counts[HEALTH_KINDS] = { 0 };
 	struct health health;
 
-	health_evaluate(s->sup, &health);
+	health_evaluate(s->node, &health);
 	metrics_family(&s->w, "state_info", "State of the node, as in bulkheadctl health.");
 	put_info(s, "state", health.state);
 	put(s, "healthy", "1 if the node is ready and not degraded.", health.is_ok);
@@ -144,15 +146,15 @@ static void put_clients(struct scrape *s)
 	uint64_t connected = 0, blocked = 0;
 
 	/* A dead proxy's page keeps its last figures. */
-	for (uint32_t i = 0; i < s->sup->node.proxies; i++) {
-		if (s->sup->proxy[i].pid == 0)
+	for (uint32_t i = 0; i < s->node->proxies; i++) {
+		if (role_status(s->node, ROLE_PROXY, i).pid == 0)
 			continue;
 		connected += s->proxies[i]->stats.connected_clients;
 		blocked += s->proxies[i]->stats.blocked_clients;
 	}
 	put_count(s, "connected_clients", "Open client connections.", connected);
 	put_count(s, "blocked_clients", "Clients in a blocking command.", blocked);
-	put(s, "max_clients", "The setting maxclients.", s->sup->node.settings.maxclients);
+	put(s, "max_clients", "The setting maxclients.", s->node->settings.maxclients);
 	put_count(s, "connections_received_total", "Connections accepted.",
 		  p->connections_received);
 	put_count(s, "connections_rejected_total", "Connections rejected.",
@@ -174,12 +176,12 @@ static void put_tls(struct scrape *s)
 	uint64_t done = 0, failed = 0;
 	int64_t expiry_s = 0;
 
-	if (s->sup->node.settings.tls_port == 0)
+	if (s->node->settings.tls_port == 0)
 		return;
-	for (uint32_t i = 0; i < s->sup->node.proxies; i++) {
+	for (uint32_t i = 0; i < s->node->proxies; i++) {
 		done += s->proxies[i]->tls.handshakes;
 		failed += s->proxies[i]->tls.handshakes_failed;
-		if (s->sup->proxy[i].policy.state == SLOT_UP)
+		if (role_status(s->node, ROLE_PROXY, i).state == SLOT_UP)
 			expiry_s = s->proxies[i]->tls_expiry_s;
 	}
 	put_count(s, "tls_handshakes_total", "Completed TLS handshakes with clients.", done);
@@ -208,9 +210,9 @@ static void put_keyspace(struct scrape *s)
 
 static void put_archive(struct scrape *s)
 {
-	const struct node_archive *a = &s->node.clock->archive;
+	const struct node_archive *a = &s->view.clock->archive;
 
-	if (s->sup->node.settings.archive[0] == '\0')
+	if (s->node->settings.archive[0] == '\0')
 		return;
 	put(s, "archive_failed", "1 if the last copy to the archive failed.", a->has_failed != 0);
 	put(s, "archive_reached_timestamp_seconds",
@@ -237,7 +239,7 @@ static void find_used_commands(const struct scrape *s, struct used_commands *use
 	for (unsigned id = 0; id < COMMAND__COUNT; id++) {
 		struct command_counter *c = &used->counter[used->count];
 
-		totals_command(&s->node, id, c);
+		totals_command(&s->view, id, c);
 		if (!(command_table[id].flags & CMD_INTERNAL) && (c->calls > 0 || c->rejected > 0))
 			used->id[used->count++] = id;
 	}
@@ -247,7 +249,7 @@ static void find_used_commands(const struct scrape *s, struct used_commands *use
 static void put_errors(struct scrape *s)
 {
 	struct error_counter errors[ERROR_CODES_MAX];
-	const size_t n = totals_errors(&s->node, errors, ERROR_CODES_MAX);
+	const size_t n = totals_errors(&s->view, errors, ERROR_CODES_MAX);
 
 	put_count(s, "error_replies_total", "Error replies.", s->totals.proxy.error_replies);
 	metrics_family(&s->w, "errors_total",
@@ -286,10 +288,10 @@ static void put_commands(struct scrape *s, const struct used_commands *used)
 		 used->counter[i].failed + used->counter[i].rejected);
 	metrics_histogram_family(&s->w, "command_duration_seconds",
 				 "Execution time, without the wait in queues.");
-	for (unsigned i = 0; s->sup->node.settings.latency_tracking && i < used->count; i++) {
+	for (unsigned i = 0; s->node->settings.latency_tracking && i < used->count; i++) {
 		uint64_t counts[LATENCY_BUCKETS];
 
-		totals_latency(&s->node, used->id[i], counts);
+		totals_latency(&s->view, used->id[i], counts);
 		LABEL_COMMAND(s, i);
 		metrics_histogram(&s->w, counts, COARSE_STEP, used->counter[i].usec);
 	}
@@ -309,67 +311,67 @@ static struct work work_of(const struct scrape *s, unsigned i)
 {
 	const struct shard_stats *shard;
 
-	if (i < s->sup->node.proxies) {
+	if (i < s->node->proxies) {
 		const struct proxypage *p = s->proxies[i];
 
 		return (struct work){ p->stats.commands_processed,
 				      p->stats.cpu_user_us + p->stats.cpu_sys_us,
 				      p->stats.resident_bytes, p->commands, p->latency };
 	}
-	shard = &s->node.shards[i - s->sup->node.proxies]->stats;
-	return (struct work){ shard_figures_read(s->sup, i - s->sup->node.proxies).ops,
+	shard = &s->view.shards[i - s->node->proxies]->stats;
+	return (struct work){ shard_figures_read(s->node, i - s->node->proxies).ops,
 			      shard->cpu_user_us + shard->cpu_sys_us, shard->resident_bytes,
 			      shard->commands, shard->latency };
 }
 
 static void label_process(struct scrape *s, unsigned i)
 {
-	const struct slot *slot = supervisor_slot(s->sup, i);
+	const struct role_status *slot = slot_at(s->node, i);
 
 	metrics_label(&s->w, "role", role_name(slot->role));
 	metrics_label_number(&s->w, "slot", slot->index);
 }
 
-static double uptime_s(const struct slot *slot)
+static double uptime_s(const struct role_status *slot)
 {
 	return slot->ready_ns == 0 ? 0 : (double)(clock_mono_ns() - slot->ready_ns) / 1e9;
 }
 
-static uint32_t restarts(const struct slot *slot)
+static uint32_t restarts(const struct role_status *slot)
 {
 	return slot->generation > 0 ? slot->generation - 1 : 0;
 }
 
 static void put_process_states(struct scrape *s)
 {
-	struct supervisor *sup = s->sup;
-	unsigned n = supervisor_slot_count(sup);
+	const struct node *node = s->node;
+	unsigned n = node->proxies + node->shards + node->has_gossip + node->has_search;
 
 	PUT_EACH(s, i, n, label_process, "process_up", "1 if the process is up and responsive.",
-		 slot_report_is_up(supervisor_slot(sup, i)));
+		 slot_report_is_up(node, slot_at(node, i)));
 	PUT_EACH(s, i, n, label_process, "process_uptime_seconds", "Time since it became ready.",
-		 uptime_s(supervisor_slot(sup, i)));
+		 uptime_s(slot_at(node, i)));
 	PUT_EACH(s, i, n, label_process, "process_restarts_total", "Restarts, planned or not.",
-		 restarts(supervisor_slot(sup, i)));
+		 restarts(slot_at(node, i)));
 	PUT_EACH(s, i, n, label_process, "process_deaths_total", "Unplanned exits.",
-		 supervisor_slot(sup, i)->deaths);
+		 slot_at(node, i)->deaths);
 	metrics_family(&s->w, "process_state_info", "State, as in bulkheadctl status.");
 	for (unsigned i = 0; i < n; i++) {
 		label_process(s, i);
-		put_info(s, "state", slot_report_state(supervisor_slot(sup, i)));
+		put_info(s, "state", slot_report_state(node, slot_at(node, i)));
 	}
 	metrics_family(&s->w, "process_last_exit_info", "Why its last process ended.");
 	for (unsigned i = 0; i < n; i++) {
-		if (supervisor_slot(sup, i)->reason[0] == '\0')
+		if (slot_at(node, i)->reason[0] == '\0')
 			continue;
 		label_process(s, i);
-		put_info(s, "reason", supervisor_slot(sup, i)->reason);
+		put_info(s, "reason", slot_at(node, i)->reason);
 	}
 }
 
 static void put_process_work(struct scrape *s, const struct used_commands *used)
 {
-	unsigned n = s->sup->node.proxies + s->sup->node.shards;
+	unsigned n = s->node->proxies + s->node->shards;
 
 	PUT_EACH(s, i, n, label_process, "process_commands_total",
 		 "Commands. Direct reads count for both the proxy and the shard.",
@@ -381,7 +383,7 @@ static void put_process_work(struct scrape *s, const struct used_commands *used)
 	metrics_histogram_family(
 		&s->w, "process_command_duration_seconds",
 		"Execution time. Direct reads and cross-shard commands count for the proxy.");
-	for (unsigned i = 0; s->sup->node.settings.latency_tracking && i < n; i++) {
+	for (unsigned i = 0; s->node->settings.latency_tracking && i < n; i++) {
 		const struct work work = work_of(s, i);
 		uint64_t counts[LATENCY_BUCKETS] = { 0 }, sum_us = 0;
 
@@ -411,8 +413,8 @@ static uint64_t unsynced_bytes(const struct log_words *wal)
 
 static void put_shards(struct scrape *s)
 {
-	const struct shardpage *const *page = s->node.shards;
-	unsigned n = s->node.shard_count;
+	const struct shardpage *const *page = s->view.shards;
+	unsigned n = s->view.shard_count;
 
 	PUT_EACH(s, i, n, label_shard, "shard_keys", "Keys.",
 		 shardpage_sum(page[i], page[i]->keys));
@@ -435,8 +437,8 @@ static void put_shards(struct scrape *s)
 
 static void put_persistence(struct scrape *s)
 {
-	const struct shardpage *const *page = s->node.shards;
-	unsigned n = s->sup->node.settings.appendonly ? s->node.shard_count : 0;
+	const struct shardpage *const *page = s->view.shards;
+	unsigned n = s->node->settings.appendonly ? s->view.shard_count : 0;
 
 	PUT_EACH(s, i, n, label_shard, "shard_wal_failed",
 		 "1 if it rejects writes because a WAL cannot be written.",
@@ -553,9 +555,9 @@ static void put_replication(struct scrape *s)
 	struct mesh_status *mesh = &source.status.mesh;
 	struct figures figures;
 
-	if (!s->sup->node.has_gossip)
+	if (!s->node->has_gossip)
 		return;
-	(void)cluster_status_read(s->sup, &source);
+	(void)cluster_status_read(s->node, &source);
 	drop_repeated_peers(mesh);
 	put_peer_figures(s, &source);
 	put_peer_states(s, mesh->peer, mesh->peer_count);
@@ -570,21 +572,21 @@ static void put_replication(struct scrape *s)
 	}
 }
 
-void exposition_write(struct supervisor *sup, struct buf *out)
+void exposition_write(const struct node *node, struct buf *out)
 {
-	struct scrape s = { .w.out = out, .sup = sup };
+	struct scrape s = { .w.out = out, .node = node };
 	struct used_commands used;
 
-	s.node = (struct node_view){ .settings = &sup->node.settings,
-				     .clock = sup->node.clock_page,
+	s.view = (struct node_view){ .settings = &node->settings,
+				     .clock = node->clock_page,
 				     .proxies = s.proxies,
-				     .shard_count = sup->node.shards,
-				     .proxy_count = sup->node.proxies };
-	for (uint32_t i = 0; i < sup->node.proxies; i++)
-		s.proxies[i] = sup->node.proxy_page[i];
-	for (uint32_t i = 0; i < sup->node.shards; i++)
-		s.node.shards[i] = node_shard_page(&sup->node, i);
-	totals_sum(&s.node, &s.totals);
+				     .shard_count = node->shards,
+				     .proxy_count = node->proxies };
+	for (uint32_t i = 0; i < node->proxies; i++)
+		s.proxies[i] = node->proxy_page[i];
+	for (uint32_t i = 0; i < node->shards; i++)
+		s.view.shards[i] = node_shard_page(node, i);
+	totals_sum(&s.view, &s.totals);
 	find_used_commands(&s, &used);
 	put_node(&s);
 	put_health(&s);
@@ -594,7 +596,7 @@ void exposition_write(struct supervisor *sup, struct buf *out)
 	put_persistence(&s);
 	put_archive(&s);
 	put_replication(&s);
-	search_report_metrics(sup, &s.w);
+	search_report_metrics(node, &s.w);
 	put_clients(&s);
 	put_tls(&s);
 	put_keyspace(&s);

@@ -1,7 +1,5 @@
 /* One measurement runs at a time. It ends when every proxy has reported, or shortly after its
  * duration; the answer then says how many proxies are missing. */
-#include "metrics/hotkeys.h"
-
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,6 +11,7 @@
 #include "bulkhead/metrics/writer.h"
 
 #include "metrics/cross_shard_report.h"
+#include "report-local.h"
 
 enum { SECONDS_DEFAULT = 5, SECONDS_MAX = 60, COUNT_DEFAULT = 20, COUNT_MAX = 100, GRACE_S = 10 };
 
@@ -23,7 +22,7 @@ struct request {
 };
 
 struct measurement {
-	struct supervisor *sup;
+	const struct node *node;
 	uint64_t client; /* its id, which is also the order's; 0: none */
 	struct request request;
 	ev_timer deadline;
@@ -61,7 +60,7 @@ static void append_name(struct buf *out, const struct hotkey *key)
 
 static void append_cross_shard(const struct measurement *m, struct buf *out)
 {
-	const struct cross_shard_query query = { .settings = &m->sup->node.settings,
+	const struct cross_shard_query query = { .settings = &m->node->settings,
 						 .sets = m->samples,
 						 .set_count = m->sample_sets,
 						 .seconds = m->request.seconds,
@@ -135,10 +134,10 @@ static void answer(struct measurement *m, struct admin_client *client)
 	(m->request.is_json ? format_json : format_text)(m, &text);
 	admin_text(client, &text);
 	buf_free(&text);
-	if (m->reports < m->sup->node.proxies)
+	if (m->reports < m->node->proxies)
 		admin_err(client, "incomplete: only %u of %u proxies reported\n", m->reports,
-			  m->sup->node.proxies);
-	admin_end(client, m->reports < m->sup->node.proxies);
+			  m->node->proxies);
+	admin_end(client, m->reports < m->node->proxies);
 }
 
 static void finish(void)
@@ -148,8 +147,8 @@ static void finish(void)
 	if (client)
 		answer(running, client);
 	if (running->request.done)
-		running->request.done(running->sup, running->samples, running->sample_sets);
-	ev_timer_stop(running->sup->node.loop, &running->deadline);
+		running->request.done(running->node, running->samples, running->sample_sets);
+	ev_timer_stop(running->node->loop, &running->deadline);
 	mem_free(running);
 	running = NULL;
 }
@@ -174,24 +173,21 @@ static void merge(struct measurement *m, const struct hotkey *key)
 	m->key[m->count++] = *key;
 }
 
-void hotkeys_take_samples(struct slot *proxy, const struct control_message *msg)
+void hotkeys_take_samples(uint32_t proxy, const struct key_samples *set)
 {
-	const struct key_samples *set = (const void *)msg->payload;
 	struct measurement *m = running;
 
-	if (m && set->id == m->client && (m->awaited >> proxy->index & 1) &&
-	    set->stratum < KEY_STRATA)
-		m->samples[(uint64_t)proxy->index * KEY_STRATA + set->stratum] = *set;
+	if (m && set->id == m->client && (m->awaited >> proxy & 1) && set->stratum < KEY_STRATA)
+		m->samples[(uint64_t)proxy * KEY_STRATA + set->stratum] = *set;
 }
 
-void hotkeys_take_report(struct slot *proxy, const struct control_message *msg)
+void hotkeys_take_report(uint32_t proxy, const struct hotkeys_report *report)
 {
-	const struct hotkeys_report *report = (const void *)msg->payload;
 	struct measurement *m = running;
 
-	if (!m || report->id != m->client || !(m->awaited >> proxy->index & 1))
+	if (!m || report->id != m->client || !(m->awaited >> proxy & 1))
 		return;
-	m->awaited &= ~(1u << proxy->index);
+	m->awaited &= ~(1u << proxy);
 	m->reports++;
 	m->accesses += report->accesses;
 	m->missed_max += report->missed_max;
@@ -225,29 +221,30 @@ static bool parse_request(uint32_t argc, const char *const *argv, struct request
 	return true;
 }
 
-static void start(struct supervisor *sup, uint64_t client, const struct request *request)
+static void start(const struct node *node, uint64_t client, const struct request *request)
 {
 	const struct hotkeys_order order = { client, request->seconds * 1000 };
-	const uint32_t sample_sets = sup->node.proxies * KEY_STRATA;
+	const uint32_t sample_sets = node->proxies * KEY_STRATA;
 	struct measurement *m = mem_calloc(1, sizeof(*m) + sample_sets * sizeof(*m->samples));
 
 	m->sample_sets = sample_sets;
-	m->sup = sup;
+	m->node = node;
 	m->client = client;
 	m->request = *request;
-	for (uint32_t i = 0; i < sup->node.proxies; i++) {
-		if (sup->proxy[i].policy.state != SLOT_UP)
+	for (uint32_t i = 0; i < node->proxies; i++) {
+		if (role_status(node, ROLE_PROXY, i).state != SLOT_UP)
 			continue;
-		channel_send(&sup->proxy[i].channel, CONTROL_HOTKEYS, &order, sizeof(order), -1);
+		role_send(node, ROLE_PROXY, i, CONTROL_HOTKEYS, &order, sizeof(order), -1);
 		m->awaited |= 1u << i;
 	}
 	ev_timer_init(&m->deadline, on_deadline,
 		      m->awaited != 0 ? (double)(request->seconds + GRACE_S) : 0, 0);
-	ev_timer_start(sup->node.loop, &m->deadline);
+	ev_timer_start(node->loop, &m->deadline);
 	running = m;
 }
 
-void hotkeys_run(struct admin_client *client, uint32_t argc, const char *const *argv)
+void hotkeys_run(const struct node *node, struct admin_client *client, uint32_t argc,
+		 const char *const *argv)
 {
 	struct request request;
 
@@ -264,13 +261,13 @@ void hotkeys_run(struct admin_client *client, uint32_t argc, const char *const *
 	}
 	if (running)
 		finish();
-	start(client->sup, client->id, &request);
+	start(node, admin_id(client), &request);
 }
 
-bool hotkeys_sample(struct supervisor *sup, uint64_t seconds, hotkeys_samples_fn done)
+bool hotkeys_sample(const struct node *node, uint64_t seconds, hotkeys_samples_fn done)
 {
 	if (running)
 		return false;
-	start(sup, 0, &(struct request){ .seconds = seconds, .done = done });
+	start(node, 0, &(struct request){ .seconds = seconds, .done = done });
 	return true;
 }

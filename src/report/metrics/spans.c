@@ -1,22 +1,22 @@
-#include "metrics/spans.h"
-
 #include <string.h>
 
 #include "bulkhead/ipc/proxypage.h"
 
+#include "report-local.h"
+
 static uint64_t next[BH_PROXIES_MAX]; /* number of the first span that was not read yet */
 
-static const struct span_ring *ring_of(const struct supervisor *sup, uint32_t slot)
+static const struct span_ring *ring_of(const struct node *node, uint32_t slot)
 {
-	const struct proxypage *page = sup->node.proxy_page[slot];
+	const struct proxypage *page = node->proxy_page[slot];
 
 	return &page->spans;
 }
 
-void spans_open(const struct supervisor *sup)
+void spans_open(const struct node *node)
 {
-	for (uint32_t i = 0; i < sup->node.proxies; i++)
-		next[i] = atomic_load(&ring_of(sup, i)->count);
+	for (uint32_t i = 0; i < node->proxies; i++)
+		next[i] = atomic_load(&ring_of(node, i)->count);
 }
 
 /* Returns how many were overwritten. Whatever the proxy claims, at most one ring is copied. */
@@ -38,13 +38,13 @@ static uint64_t read_ring(const struct span_ring *ring, uint64_t *from, struct b
 	return lost;
 }
 
-void spans_write(const struct supervisor *sup, struct buf *out)
+void spans_write(const struct node *node, struct buf *out)
 {
 	const size_t at = out->len;
 	uint64_t lost = 0;
 
 	buf_append(out, &lost, sizeof(lost));
-	for (uint32_t i = 0; i < sup->node.proxies; i++)
-		lost += read_ring(ring_of(sup, i), &next[i], out);
+	for (uint32_t i = 0; i < node->proxies; i++)
+		lost += read_ring(ring_of(node, i), &next[i], out);
 	memcpy(out->data + at, &lost, sizeof(lost));
 }

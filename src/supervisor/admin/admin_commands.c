@@ -15,16 +15,13 @@
 #include "bulkhead/config/changes.h"
 #include "bulkhead/ipc/admin.h"
 #include "bulkhead/ipc/staged_restore.h"
+#include "bulkhead/report/report.h"
 #include "bulkhead/supervisor/notify.h"
 
 #include "admin/admin.h"
 #include "admin/audit_log.h"
 #include "admin/member_requests.h"
 #include "cluster/cluster_command.h"
-#include "cluster_status.h"
-#include "health/health.h"
-#include "metrics/exposition.h"
-#include "metrics/hotkeys.h"
 #include "process/crashes.h"
 #include "process/restart.h"
 #include "process/roles.h"
@@ -32,7 +29,6 @@
 #include "reshard/reshard.h"
 #include "search/search.h"
 #include "snapshots.h"
-#include "status.h"
 #include "upgrade/upgrade.h"
 
 enum { WORDS_MAX = 8 };
@@ -72,9 +68,9 @@ static void run_status(struct admin_client *client, const struct words *args)
 	}
 	buf_init(&text);
 	if (args->n > 1)
-		status_json(client->sup, &text);
+		status_json(&client->sup->node, &text);
 	else
-		status_text(client->sup, &text);
+		status_text(&client->sup->node, &text);
 	end_with_text(client, &text);
 }
 
@@ -87,7 +83,7 @@ static void run_health(struct admin_client *client, const struct words *args)
 		refuse(client, "usage: health [--strict]");
 		return;
 	}
-	health_evaluate(client->sup, &health);
+	health_evaluate(&client->sup->node, &health);
 	buf_printf(&text, "%s\n", health.is_impaired ? "impaired" : health.state);
 	health_write_text(&health, &text);
 	admin_text(client, &text);
@@ -102,7 +98,7 @@ static void run_ps(struct admin_client *client, const struct words *args)
 
 	(void)args;
 	buf_init(&text);
-	status_ps(client->sup, &text);
+	status_ps(&client->sup->node, &text);
 	end_with_text(client, &text);
 }
 
@@ -111,13 +107,13 @@ static void run_metrics(struct admin_client *client, const struct words *args)
 	struct buf text = { 0 };
 
 	(void)args;
-	exposition_write(client->sup, &text);
+	exposition_write(&client->sup->node, &text);
 	end_with_text(client, &text);
 }
 
 static void run_hotkeys(struct admin_client *client, const struct words *args)
 {
-	hotkeys_run(client, args->n - 1, args->word + 1);
+	hotkeys_run(&client->sup->node, client, args->n - 1, args->word + 1);
 }
 
 /* Ends the command with an error on a standalone node. */
@@ -153,9 +149,9 @@ static void run_cluster(struct admin_client *client, const struct words *args)
 	if (!require_gossip(client))
 		return;
 	if (args->n > 2)
-		cluster_status_json(client->sup, &text);
+		cluster_status_json(&client->sup->node, &text);
 	else
-		cluster_status_text(client->sup, &text);
+		cluster_status_text(&client->sup->node, &text);
 	end_with_text(client, &text);
 }
 

@@ -347,9 +347,11 @@ pid_t audit_log_writer(void)
 	return audit.writer.pid;
 }
 
-const char *audit_log_failure(void)
+void audit_log_check_health(const struct node *node, struct health *h)
 {
-	if (is_stalled())
-		return "its disk does not respond";
-	return audit.error != 0 ? strerror(audit.error) : NULL;
+	(void)node;
+	if (is_stalled() || audit.error != 0)
+		health_add(h, HEALTH_AUDIT_LOG_FAILED,
+			   is_stalled() ? "its disk does not respond" : strerror(audit.error),
+			   "the audit log cannot be written");
 }

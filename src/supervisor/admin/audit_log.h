@@ -23,7 +23,6 @@ void audit_log_close(void);
 /* Returns the pid of the child that is writing, or 0. */
 pid_t audit_log_writer(void);
 
-/* Returns why events do not reach the file, or NULL. */
-const char *audit_log_failure(void);
+void audit_log_check_health(const struct node *node, struct health *h);
 
 #endif

@@ -10,9 +10,8 @@
 #include "bulkhead/base/num.h"
 #include "bulkhead/config/changes.h"
 #include "bulkhead/ipc/admin.h"
+#include "bulkhead/report/report.h"
 
-#include "cluster_status.h"
-#include "health/health.h"
 #include "process/crashes.h"
 #include "upgrade/upgrade.h"
 
@@ -159,9 +158,9 @@ static bool require_health(struct admin_client *client, struct figure_source *vi
 	char why[HEALTH_TEXT_MAX] = "";
 	struct health health;
 
-	if (!cluster_status_read(client->sup, view))
+	if (!cluster_status_read(&client->sup->node, view))
 		return fail(client, EX_TEMPFAIL, "gossip is not running");
-	health_evaluate(client->sup, &health);
+	health_evaluate(&client->sup->node, &health);
 	if (!health.is_ok)
 		snprintf(why, sizeof(why), "%s",
 			 health.is_degraded ? health.condition[0].text : health.state);
@@ -205,7 +204,7 @@ static void run_reserve(struct admin_client *client, const char *token)
 
 	admin_out(client, "%.*s %u %u %u\n", (int)sizeof(page->run_id), page->run_id,
 		  mesh->primary.own.partitions,
-		  mesh->primary.can_hand_over && health_count_barred(client->sup, true) == 0,
+		  mesh->primary.can_hand_over && health_count_barred(&client->sup->node, true) == 0,
 		  mesh->primary.quorum);
 	admin_end(client, 0);
 }

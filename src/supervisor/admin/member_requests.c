@@ -8,9 +8,9 @@
 #include "bulkhead/base/rand.h"
 #include "bulkhead/crdt/channel.h"
 #include "bulkhead/ipc/admin.h"
+#include "bulkhead/report/report.h"
 
 #include "admin/member_commands.h"
-#include "cluster_status.h"
 
 enum { REQUEST = '?' }; /* in the place of an enum admin_answer */
 
@@ -46,7 +46,7 @@ void member_requests_run(struct admin_client *client, uint32_t words, const char
 		admin_end(client, EX_USAGE);
 	} else if (node_id == (uint64_t)client->sup->node.settings.node_id) {
 		member_commands_run(client, word[1], word[2]);
-	} else if (!cluster_status_read(client->sup, &view)) {
+	} else if (!cluster_status_read(&client->sup->node, &view)) {
 		admin_err(client, "this node's gossip is not running\n");
 		admin_end(client, EX_TEMPFAIL);
 	} else if (words == 0) {
@@ -69,7 +69,7 @@ void member_requests_tell_all(struct admin_client *client, const char *line)
 
 	if (!client->sup->node.has_gossip)
 		return;
-	if (!cluster_status_read(client->sup, &view)) {
+	if (!cluster_status_read(&client->sup->node, &view)) {
 		admin_err(client, "no other member was told: this node's gossip is not running\n");
 		return;
 	}

@@ -14,6 +14,7 @@
 #include "bulkhead/ipc/handover.h"
 #include "bulkhead/ipc/import.h"
 #include "bulkhead/ipc/reshard.h"
+#include "bulkhead/report/report.h"
 #include "bulkhead/supervisor/colocation.h"
 
 #include "admin/audit_log.h"
@@ -27,7 +28,6 @@
 #include "control/handshake.h"
 #include "crossshard/proxydeath.h"
 #include "exports.h"
-#include "metrics/hotkeys.h"
 #include "migrators.h"
 #include "process/crashes.h"
 #include "process/handover.h"
@@ -213,6 +213,16 @@ static void on_search_wanted(struct slot *slot, const struct control_message *ms
 	search_ask_for(slot->sup);
 }
 
+static void on_key_samples(struct slot *proxy, const struct control_message *msg)
+{
+	hotkeys_take_samples(proxy->index, (const void *)msg->payload);
+}
+
+static void on_hotkeys_report(struct slot *proxy, const struct control_message *msg)
+{
+	hotkeys_take_report(proxy->index, (const void *)msg->payload);
+}
+
 static const struct permission permissions[CONTROL__COUNT] = {
 	[CONTROL_HELLO] = { on_hello, sizeof(struct control_hello), true, true, true },
 	[CONTROL_READY] = { on_ready, sizeof(struct control_ready), true, true, false },
@@ -258,10 +268,9 @@ static const struct permission permissions[CONTROL__COUNT] = {
 	[CONTROL_COLOCATE] = { on_colocate, 0, false, false, false },
 	[CONTROL_CLUSTER] = { cluster_command_take, sizeof(struct control_cluster), false, false,
 			      false },
-	[CONTROL_KEY_SAMPLES] = { hotkeys_take_samples, sizeof(struct key_samples), true, false,
-				  false },
-	[CONTROL_HOTKEYS_REPORT] = { hotkeys_take_report, sizeof(struct hotkeys_report), true,
-				     false, false },
+	[CONTROL_KEY_SAMPLES] = { on_key_samples, sizeof(struct key_samples), true, false, false },
+	[CONTROL_HOTKEYS_REPORT] = { on_hotkeys_report, sizeof(struct hotkeys_report), true, false,
+				     false },
 };
 
 static bool is_of_role(enum role role, const struct permission *p)

@@ -101,11 +101,11 @@ void gossip_reconcile(struct supervisor *sup)
 	reconcile_dialer(sup);
 }
 
-enum mesh_catch_up gossip_catch_up(const struct supervisor *sup)
+enum mesh_catch_up gossip_catch_up(const struct node *node)
 {
-	if (!sup->node.has_gossip)
+	if (!node->has_gossip)
 		return MESH_CAUGHT_UP;
-	return gossippage_catch_up(sup->node.gossip_page, sup->node.clock_page, &sup->node.settings,
+	return gossippage_catch_up(node->gossip_page, node->clock_page, &node->settings,
 				   clock_mono_ms());
 }
 

@@ -12,7 +12,4 @@ void gossip_reconcile(struct supervisor *sup);
 /* Kills the dialer and waits for it. */
 void gossip_stop_dialer(struct supervisor *sup);
 
-/* Returns MESH_CAUGHT_UP on a standalone node. */
-enum mesh_catch_up gossip_catch_up(const struct supervisor *sup);
-
 #endif

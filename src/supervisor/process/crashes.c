@@ -528,9 +528,21 @@ void crashes_note_loss(struct supervisor *sup, enum loss_kind kind, uint32_t sha
 	*last = (struct shard_loss){ last->count + 1, shard, clock_mono_ms() };
 }
 
-struct shard_loss crashes_last_loss(const struct supervisor *sup, enum loss_kind kind)
+void crashes_check_health(const struct node *node, struct health *h)
 {
-	return sup->crashes->last_loss[kind];
+	const struct shard_loss *last = supervisor_of(node)->crashes->last_loss;
+	const struct shard_loss loss = last[LOSS_OF_KEYS], part = last[LOSS_OF_PART];
+
+	if (loss.count != 0 && clock_mono_ms() - loss.mono_ms < HEALTH_EVENT_MS)
+		health_add(h, HEALTH_DATA_LOST, amount(loss.count, "so far").text,
+			   "shard %u has lost its keys in a crash, because it has no WAL",
+			   loss.shard);
+	if (part.count != 0 && clock_mono_ms() - part.mono_ms < HEALTH_EVENT_MS)
+		health_add(
+			h, HEALTH_DATA_LOST, amount(part.count, "so far").text,
+			"shard %u has lost its part of a cross-shard write, which crashed it twice; "
+			"see bulkheadctl crash list",
+			part.shard);
 }
 
 void crashes_clear(struct supervisor *sup)
@@ -539,9 +551,9 @@ void crashes_clear(struct supervisor *sup)
 	sup->crashes->first_id = sup->crashes->next_id;
 }
 
-uint64_t crashes_total(const struct supervisor *sup)
+uint64_t crashes_total(const struct node *node)
 {
-	return sup->crashes->next_id - sup->crashes->first_id;
+	return supervisor_of(node)->crashes->next_id - supervisor_of(node)->crashes->first_id;
 }
 
 uint32_t crashes_count(const struct supervisor *sup)

@@ -55,7 +55,7 @@ struct shard_loss {
 };
 
 void crashes_note_loss(struct supervisor *sup, enum loss_kind kind, uint32_t shard);
-struct shard_loss crashes_last_loss(const struct supervisor *sup, enum loss_kind kind);
+void crashes_check_health(const struct node *node, struct health *h);
 
 /* Sends gossip the requests that have lately crashed a worker of this node. */
 void crashes_tell_peers(struct supervisor *sup);
@@ -64,15 +64,11 @@ void crashes_tell_peers(struct supervisor *sup);
 void crashes_list(const struct supervisor *sup, struct buf *out);
 bool crashes_show(const struct supervisor *sup, uint64_t id, struct buf *out);
 void crashes_clear(struct supervisor *sup);
-/* Those that are kept, and all since the list was last cleared. */
+/* Returns how many are kept. */
 uint32_t crashes_count(const struct supervisor *sup);
-uint64_t crashes_total(const struct supervisor *sup);
 
 /* "'incr' with 2 arguments, key 'x'", or "" if no request was running. Bytes are escaped. */
 void crash_request_text(const struct crash_request *request, char *dst, size_t size);
-
-/* Copies n bytes as printable text, so that they cannot control the operator's terminal. */
-void crash_escape(const void *text, size_t n, char *dst, size_t size);
 
 /* Sends the whole list to one proxy. */
 void quarantine_send(struct slot *proxy);

@@ -34,7 +34,6 @@
 #include "process/roles.h"
 #include "process/spawn.h"
 #include "search/search.h"
-#include "shard_figures.h"
 #include "wal/logfiles.h"
 #include "wal/logswitch.h"
 

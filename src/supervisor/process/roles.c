@@ -355,6 +355,15 @@ static struct slot *slot_of(const struct node *node, enum role role, uint32_t in
 	return role == ROLE_GOSSIP ? &sup->gossip : &sup->search;
 }
 
+static uint32_t count_request_segments(const struct slot *slot)
+{
+	uint32_t n = 0;
+
+	for (uint32_t g = 0; slot->role == ROLE_PROXY && g < BH_RING_GENERATIONS; g++)
+		n += slot->sup->segments.proxy[slot->index].requests[g].generation != 0;
+	return n;
+}
+
 struct role_status slot_status(const struct slot *slot)
 {
 	return (struct role_status){
@@ -370,6 +379,13 @@ struct role_status slot_status(const struct slot *slot)
 		.ready_ns = slot->ready_ns,
 		.deaths = slot->deaths,
 		.log = slot->log,
+		.has_predecessor = slot->died_ns != 0,
+		.is_closing = slot->policy.is_closing,
+		.start_mode = slot->start.mode,
+		.keys = slot->keys,
+		.bytes = slot->bytes,
+		.stale_messages = slot->stale_messages,
+		.request_segments = count_request_segments(slot),
 		.crashpage = slot->crashpage,
 		.reason = slot->reason,
 	};
@@ -388,6 +404,13 @@ bool role_status_at(const struct node *node, uint32_t position, struct role_stat
 		return false;
 	*ret = slot_status(supervisor_slot(sup, position));
 	return true;
+}
+
+int shard_wal_error(const struct node *node, uint32_t shard)
+{
+	if (slot_of(node, ROLE_WORKER, shard)->log == 0)
+		return 0;
+	return (int)log_words_refusal(&node_shard_page(node, shard)->log);
 }
 
 void role_send(const struct node *node, enum role role, uint32_t index, enum control_type type,

@@ -26,7 +26,6 @@
 #include "admin/admin.h"
 #include "operations/operations.h"
 #include "process/roles.h"
-#include "shard_figures.h"
 #include "snapshots.h"
 #include "upgrade/upgrade.h"
 #include "wal/logswitch_state.h"

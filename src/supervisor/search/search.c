@@ -137,9 +137,11 @@ static bool is_wanted(const struct supervisor *sup)
 	return SEARCH_IS_BUILT && has_index(sup);
 }
 
-bool search_is_starting(const struct supervisor *sup)
+void search_check_health(const struct node *node, struct health *h)
 {
-	return sup->node.search_page->indexes == 0 && is_wanted(sup);
+	if (node->search_page->indexes == 0 && is_wanted(supervisor_of(node)))
+		health_add(h, HEALTH_INDEX_BUILDING, "the search process starts",
+			   "an index is being built");
 }
 
 static void publish_readiness(const struct supervisor *sup)

@@ -17,8 +17,8 @@ void search_ask_for(struct supervisor *sup);
 /* Returns true if the slot is in use and is not being shut down, so that it can be restarted. */
 bool search_is_open(const struct supervisor *sup);
 
-/* Returns true if there is an index, but no process has begun to build it. */
-bool search_is_starting(const struct supervisor *sup);
+/* Reports an index that no process has begun to build. */
+void search_check_health(const struct node *node, struct health *h);
 
 /* Sends a starting process its graph cache and the saved indexes, if there are any. */
 void search_greet(struct slot *search);

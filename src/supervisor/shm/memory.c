@@ -32,6 +32,7 @@
 #include "bulkhead/ipc/searchpage.h"
 #include "bulkhead/ipc/shardpage.h"
 #include "bulkhead/supervisor/cgroup.h"
+#include "bulkhead/supervisor/proc.h"
 
 #include "exports.h"
 #include "shm/allowance.h"
@@ -521,9 +522,9 @@ void memory_probe_pages(struct supervisor *sup)
 		log_debug("cannot determine the page size: %s", strerror((int)-bytes));
 		return;
 	}
-	if ((uint64_t)bytes == sup->arena_page_bytes)
+	if ((uint64_t)bytes == sup->node.arena_page_bytes)
 		return;
-	sup->arena_page_bytes = (uint64_t)bytes;
+	sup->node.arena_page_bytes = (uint64_t)bytes;
 	log_info("arenas use pages of %" PRId64 " KiB", bytes / 1024);
 	if (wanted && bytes < REGION_HUGE_BYTES)
 		log_warn("huge-pages is yes, but the kernel provides none; set "

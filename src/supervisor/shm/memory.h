@@ -4,13 +4,6 @@
 
 #include "supervisor.h"
 
-struct process_memory {
-	uint64_t private_bytes, shared_bytes, table_bytes; /* resident; 0 if there is no process */
-};
-
-/* What /proc tells about a process; some 30 us. */
-struct process_memory memory_of_process(pid_t pid);
-
 /* Measures the node and publishes the figures in the clock page. Once per tick. */
 void memory_measure(struct supervisor *sup);
 

@@ -454,12 +454,12 @@ void segments_send_proxy(struct slot *proxy)
 	send_bell(proxy, ROLE_PROXY, proxy->index, seg->proxy[proxy->index].bell);
 	send_bell(proxy, ROLE_PROXY, HANGUP_SET_INDEX + proxy->index, hangup_sets[proxy->index]);
 	send_requests(&proxy->channel, proxy->index, req, true);
-	for (uint32_t i = 0; i < sup->listeners; i++) {
+	for (uint32_t i = 0; i < sup->node.listeners; i++) {
 		struct control_bell msg = { .role = ROLE_PROXY, .index = i };
 
-		if (sup->listener[i].type != LISTENER_PRIMARY)
+		if (sup->node.listener[i].type != LISTENER_PRIMARY)
 			channel_send(&proxy->channel, CONTROL_LISTENER, &msg, sizeof(msg),
-				     sup->listener[i].fd);
+				     sup->node.listener[i].fd);
 	}
 }
 

@@ -130,12 +130,17 @@ void upgrade_open(char *const *argv)
 	remember_program();
 }
 
-const char *upgrade_find_replaced(void)
+void upgrade_check_health(const struct node *node, struct health *h)
 {
-	if (!program_id_equals(program_identify(origin.program),
-			       program_identify("/proc/self/exe")))
-		return origin.program;
-	return programs_find_replaced();
+	const bool is_same = program_id_equals(program_identify(origin.program),
+					       program_identify("/proc/self/exe"));
+	const char *replaced = is_same ? programs_find_replaced() : origin.program;
+
+	(void)node;
+	if (replaced)
+		health_add(h, HEALTH_UPGRADE_PENDING, replaced,
+			   "the installed programs differ from the running ones until "
+			   "bulkheadctl upgrade");
 }
 
 /* Sends the last text of an answer (ipc/admin.h) and closes the connection. */
@@ -323,7 +328,7 @@ void upgrade_exec(struct supervisor *sup)
 	sup->node.clock_page->start.next_catch_up =
 		sup->upgrade.kind == OPERATION_NODE_RESTART || users_wait_holds_logins(&sup->node)
 			? MESH_SYNCING
-			: gossip_catch_up(sup);
+			: gossip_catch_up(&sup->node);
 	for (uint32_t i = 0; i < sup->node.proxies && client; i++)
 		(void)handover_report_dropped(&sup->proxy[i], client);
 	if (client) {

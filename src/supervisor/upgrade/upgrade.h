@@ -10,8 +10,7 @@ struct admin_client;
  * before the working directory or the environment changes. */
 void upgrade_open(char *const *argv);
 
-/* Returns the path of an installed program that differs from the node's, or NULL. */
-const char *upgrade_find_replaced(void);
+void upgrade_check_health(const struct node *node, struct health *h);
 
 /* From now until hold_end(), a failed start after an upgrade is retried, to keep the data. */
 void upgrade_retry_on_failure(void);

@@ -1,0 +1,85 @@
+/* What the files of src/report share. Functions with an `out` append to it. */
+#ifndef BULKHEAD_REPORT_REPORT_LOCAL_H
+#define BULKHEAD_REPORT_REPORT_LOCAL_H
+
+#include "bulkhead/metrics/writer.h"
+#include "bulkhead/report/report.h"
+
+/* ---- health/ ---- */
+
+const char *health_kind_name(enum health_kind kind);
+const char *health_severity_name(enum health_kind kind); /* "error" or "warning" */
+
+/* Writes the members "health", "impaired" and "conditions" of an open object. */
+void health_write_json(const struct health *health, struct buf *out);
+
+/* Returns true if the node's clients get errors that another node may not give. An ordinary
+ * failover does not count, because all nodes would fail the probe at once. */
+bool readiness_is_lost(const struct node *node);
+
+struct shard_figures {
+	uint64_t keys, used_memory;
+	uint64_t ops; /* commands that the worker ran, plus direct reads by proxies */
+	uint64_t ops_per_sec;
+	int wal_error; /* the errno for which the shard rejects writes, or 0 */
+};
+
+/* Copies the figures from shared memory. For a shard that is down, they are its last ones. */
+struct shard_figures shard_figures_read(const struct node *node, uint32_t shard);
+
+/* ---- slot_report.c ---- */
+
+/* Returns the name of the slot's state, or "frozen" or "stalled". */
+const char *slot_report_state(const struct node *node, const struct role_status *slot);
+
+/* Returns true if the process is up and has a heartbeat. */
+bool slot_report_is_up(const struct node *node, const struct role_status *slot);
+
+/* Returns true if a worker is loading its files, and then how far it is. */
+bool slot_report_is_loading(const struct role_status *slot, uint32_t *ret_thousandths);
+
+/* Returns the errno of the WAL write that a loading worker is retrying, or 0. */
+int slot_report_awaited_disk(const struct node *node, const struct role_status *slot);
+
+/* Writes what an operator should know about the slot besides its state; may be empty. */
+void slot_report_note(const struct node *node, const struct role_status *slot, char *dst,
+		      size_t size);
+
+/* ---- search_report.c ---- */
+
+/* Each does nothing on a node without a search process. */
+void search_report_health(const struct node *node, struct health *h);
+void search_report_text(const struct node *node, struct buf *out);
+void search_report_json(const struct node *node, struct buf *out);
+void search_report_metrics(const struct node *node, struct metrics_writer *w);
+
+/* Returns true for a search process that starts for the first index or stops after the last. */
+bool search_is_changing(const struct role_status *slot);
+
+/* Writes the note of a search process that is up. */
+void search_report_note(const struct node *node, char *dst, size_t size);
+
+/* ---- status.c ---- */
+
+/* Writes "3d 4h", "5m 6s" or "7s". */
+void format_age(uint64_t ms, char *dst, size_t size);
+
+/* ---- metrics/ ---- */
+
+typedef void (*hotkeys_samples_fn)(const struct node *node, const struct key_samples *sets,
+				   unsigned count);
+
+/* Samples keys for the server itself, or returns false if a measurement is running. `bulkheadctl
+ * hotkeys` ends this one early, and `done` then gets no samples. */
+bool hotkeys_sample(const struct node *node, uint64_t seconds, hotkeys_samples_fn done);
+
+/* Name a colocate rule that would end most cross-shard requests, if there is one. */
+void colocate_hint_text(const struct node *node, struct buf *out);
+void colocate_hint_json(const struct node *node, struct buf *out);
+
+/* Skips the proxies' present spans (ipc/spans.h), which an earlier supervisor has passed on. */
+void spans_open(const struct node *node);
+/* Writes the answer to one request of bulkhead-tracer. */
+void spans_write(const struct node *node, struct buf *out);
+
+#endif
