@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "bulkhead/base/cmdline.h"
+#include "bulkhead/ipc/admin.h"
 
 #include "top_frame.h"
 
@@ -59,7 +60,7 @@ static bool parse_options(int argc, char **argv, struct options *ret)
 /* Takes over the connection `fd`. Returns an exit code. */
 static int fetch(int fd, struct snapshot *ret)
 {
-	static const char request[] = "metrics";
+	static const char request[] = ADMIN_SAMPLES;
 	char *text = NULL;
 	size_t len = 0;
 	FILE *out = open_memstream(&text, &len);
@@ -69,7 +70,7 @@ static int fetch(int fd, struct snapshot *ret)
 		fclose(out);
 	close(fd);
 	if (code == 0)
-		snapshot_parse(ret, text, len);
+		snapshot_load(ret, text, len);
 	free(text);
 	return code;
 }

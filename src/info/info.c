@@ -1,5 +1,5 @@
-/* The text of INFO: which sections there are, and how lines look. What they say is in info_redis.c,
- * for the sections that Redis has too, and proxy/report/info_bulkhead.c.
+/* The text of INFO: which sections there are, and how lines look. What they say is in figures.def,
+ * info_redis.c and proxy/report/info_bulkhead.c.
  *
  * A field that stands for something Bulkhead does not have is left out, unless monitoring tools ask
  * for it and a plain 0 or "ok" is the truth.
@@ -17,25 +17,30 @@
 
 enum section_set { IN_DEFAULT = 1, IN_ALL = 2, IN_EVERYTHING = 4 };
 
+static void write_figures(const struct info *info)
+{
+	figures_write_lines(info->figures, info->section, info->out);
+}
+
 static const struct section {
 	const char *name, *heading;
 	unsigned sets;
 	void (*write)(const struct info *info); /* NULL: only the caller knows its fields */
 } sections[] = {
 	{ "server", "Server", IN_DEFAULT | IN_ALL, info_server },
-	{ "clients", "Clients", IN_DEFAULT | IN_ALL, info_clients },
-	{ "memory", "Memory", IN_DEFAULT | IN_ALL, info_memory },
-	{ "persistence", "Persistence", IN_DEFAULT | IN_ALL, info_persistence },
-	{ "stats", "Stats", IN_DEFAULT | IN_ALL, info_stats },
+	{ "clients", "Clients", IN_DEFAULT | IN_ALL, write_figures },
+	{ "memory", "Memory", IN_DEFAULT | IN_ALL, write_figures },
+	{ "persistence", "Persistence", IN_DEFAULT | IN_ALL, write_figures },
+	{ "stats", "Stats", IN_DEFAULT | IN_ALL, write_figures },
 	{ "replication", "Replication", IN_DEFAULT | IN_ALL, info_replication },
-	{ "cpu", "CPU", IN_DEFAULT | IN_ALL, info_cpu },
+	{ "cpu", "CPU", IN_DEFAULT | IN_ALL, write_figures },
 	{ "modules", "Modules", IN_DEFAULT, info_modules },
 	{ "commandstats", "Commandstats", IN_ALL, info_commandstats },
 	{ "errorstats", "Errorstats", IN_DEFAULT | IN_ALL, info_errorstats },
 	{ "latencystats", "Latencystats", IN_ALL, info_latencystats },
-	{ "cluster", "Cluster", IN_DEFAULT | IN_ALL, info_cluster },
+	{ "cluster", "Cluster", IN_DEFAULT | IN_ALL, write_figures },
 	{ "keyspace", "Keyspace", IN_DEFAULT | IN_ALL, info_keyspace },
-	{ "search", "Search", IN_EVERYTHING, info_search },
+	{ "search", "Search", IN_EVERYTHING, write_figures },
 	{ "bulkhead", "Bulkhead", IN_DEFAULT | IN_ALL, NULL },
 };
 enum { SECTION_COUNT = sizeof(sections) / sizeof(sections[0]) };
@@ -77,14 +82,17 @@ void info_write(const struct node_view *node, uint32_t argc, const struct arg *a
 	for (uint32_t i = 1; i < argc; i++)
 		mask |= sections_named(&argv[i]);
 	struct totals t;
-	struct info info = { .out = out, .node = node, .t = &t };
+	struct figures figures;
+	struct info info = { .out = out, .node = node, .t = &t, .figures = &figures };
 	totals_sum(node, &t);
+	figures_of_node(node, &t, &figures);
 	for (unsigned i = 0; i < SECTION_COUNT; i++) {
 		if (!(mask >> i & 1) || (!sections[i].write && !extend))
 			continue;
 		if (out->len)
 			buf_append_str(out, "\r\n");
 		buf_printf(out, "# %s\r\n", sections[i].heading);
+		info.section = sections[i].name;
 		if (sections[i].write)
 			sections[i].write(&info);
 		if (extend)

@@ -77,12 +77,12 @@ void info_member_replication(const struct info *i)
 	info_number(i, "repl_backlog_histlen", history_bytes);
 }
 
-struct peer_totals info_peer_totals(const struct info *i)
+struct peer_totals info_peer_totals(const struct node_view *node)
 {
 	struct peer_totals totals = { 0 };
-	if (i->node->gossip == NULL)
+	if (node->gossip == NULL)
 		return totals;
-	const struct gossip_status *status = &member_replication(i->node)->status;
+	const struct gossip_status *status = &member_replication(node)->status;
 	totals.syncs = status->mesh.syncs;
 	totals.connections = gossip_status_connected(status);
 	for (unsigned n = 0; n < status->mesh.peer_count; n++) {

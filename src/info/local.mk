@@ -3,6 +3,8 @@ noinst_LIBRARIES += src/info/libinfo.a
 src_info_libinfo_a_SOURCES = \
 	include/bulkhead/info/checkpoints.h \
 	include/bulkhead/info/error_codes.h \
+	include/bulkhead/info/figures.def \
+	include/bulkhead/info/figures.h \
 	include/bulkhead/info/info.h \
 	include/bulkhead/info/query.h \
 	include/bulkhead/info/replication.h \
@@ -22,15 +24,14 @@ src_info_libinfo_a_SOURCES = \
 	src/info/docs/server.def \
 	src/info/docs/transactions.def \
 	src/info/error_codes.c \
+	src/info/figures.c \
 	src/info/help.c \
 	src/info/histogram.c \
 	src/info/info.c \
-	src/info/info_defrag.c \
 	src/info/info_format.c \
 	src/info/info_feed.c \
 	src/info/info_redis.c \
 	src/info/info_role.c \
-	src/info/info_search.c \
 	src/info/lolwut.c \
 	src/info/memory.c \
 	src/info/queries.h \

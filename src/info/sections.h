@@ -5,23 +5,12 @@
 #include "bulkhead/info/info.h"
 
 void info_server(const struct info *info);
-void info_clients(const struct info *info);
-void info_memory(const struct info *info);
-void info_persistence(const struct info *info);
-void info_stats(const struct info *info);
 void info_replication(const struct info *info);
-void info_cpu(const struct info *info);
 void info_modules(const struct info *info);
-void info_search(const struct info *info);
 void info_commandstats(const struct info *info);
 void info_errorstats(const struct info *info);
 void info_latencystats(const struct info *info);
-void info_cluster(const struct info *info);
 void info_keyspace(const struct info *info);
-
-/* Parts of the sections memory and stats. */
-void info_defrag_running(const struct info *i);
-void info_defrag_stats(const struct info *i);
 
 /* Redis replicas and their stream: under Redis' names on a standalone node, and by info_feed() on
  * every node. */
@@ -43,6 +32,6 @@ struct peer_totals {
 	struct mesh_syncs syncs;
 	uint64_t connections, input_bytes, output_bytes;
 };
-struct peer_totals info_peer_totals(const struct info *i);
+struct peer_totals info_peer_totals(const struct node_view *node);
 
 #endif

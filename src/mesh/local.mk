@@ -7,8 +7,6 @@ src_mesh_libmesh_a_SOURCES = \
 	include/bulkhead/mesh/clock_check.h \
 	include/bulkhead/mesh/colocation.h \
 	include/bulkhead/mesh/culprits.h \
-	include/bulkhead/mesh/figures.def \
-	include/bulkhead/mesh/figures.h \
 	include/bulkhead/mesh/file.h \
 	include/bulkhead/mesh/management.h \
 	include/bulkhead/mesh/mesh.h \
@@ -56,7 +54,6 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/consensus/voters.h \
 	src/mesh/failover.c \
 	src/mesh/failover.h \
-	src/mesh/figures.c \
 	src/mesh/handshake.c \
 	src/mesh/handshake.h \
 	src/mesh/idle.c \

@@ -3,7 +3,5 @@ noinst_LIBRARIES += src/metrics/libmetrics.a
 src_metrics_libmetrics_a_SOURCES = \
 	include/bulkhead/metrics/snapshot.h \
 	include/bulkhead/metrics/summary.h \
-	include/bulkhead/metrics/writer.h \
 	src/metrics/snapshot.c \
-	src/metrics/summary.c \
-	src/metrics/writer.c
+	src/metrics/summary.c

@@ -1,3 +1,5 @@
+/* A record is a struct record_head, the histogram's calls, and the name, help and labels, each with
+ * its NUL. Records never leave the machine, so numbers are in its byte order. */
 #include "bulkhead/metrics/snapshot.h"
 
 #include <math.h>
@@ -5,146 +7,231 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "bulkhead/base/json.h"
 #include "bulkhead/base/mem.h"
-#include "bulkhead/metrics/writer.h"
+#include "bulkhead/ipc/histogram.h"
 
-static bool has_prefix(const char *text, const char *prefix)
+#define PREFIX "bulkhead_"
+
+enum { LAST_BOUND_BITS = HISTOGRAM_BOUNDS_MAX - 2 };
+
+struct __attribute__((packed)) record_head {
+	double value;
+	uint8_t step, count;
+};
+
+/* ---- writing ---- */
+
+void metrics_escape(struct buf *out, const void *bytes, size_t n)
 {
-	return strncmp(text, prefix, strlen(prefix)) == 0;
+	const uint8_t *s = bytes;
+
+	for (size_t i = 0; i < n; i++) {
+		bool looks_escaped = s[i] == '\\' && i + 1 < n && s[i + 1] == 'x';
+
+		if (s[i] < ' ' || s[i] > '~' || looks_escaped)
+			buf_printf(out, "\\x%02x", s[i]);
+		else
+			buf_append(out, &s[i], 1);
+	}
 }
 
-static int by_series(const void *a, const void *b)
+void metrics_label(struct metrics_writer *w, const char *name, const char *value)
 {
-	return strcmp(((const struct sample *)a)->series, ((const struct sample *)b)->series);
+	buf_printf(&w->labels, "%s\t", name);
+	metrics_escape(&w->labels, value, strlen(value));
+	buf_append_str(&w->labels, "\t");
 }
 
-static enum sample_type type_named(const char *name)
+void metrics_label_number(struct metrics_writer *w, const char *name, unsigned value)
 {
-	if (strcmp(name, "counter") == 0)
-		return SAMPLE_COUNTER;
-	return strcmp(name, "histogram") == 0 ? SAMPLE_HISTOGRAM : SAMPLE_GAUGE;
+	buf_printf(&w->labels, "%s\t%u\t", name, value);
 }
 
-void snapshot_parse(struct snapshot *s, const char *text, size_t len)
+static void write_record(struct metrics_writer *w, const char *name, const char *help, double value,
+			 const struct histogram *h)
 {
-	enum sample_type type = SAMPLE_GAUGE;
-	size_t lines = 1;
-	char *rest;
+	const struct record_head head = { value, h->step, h->count };
+
+	buf_append(w->out, &head, sizeof(head));
+	buf_append(w->out, h->calls, h->count * sizeof(*h->calls));
+	buf_append(w->out, name, strlen(name) + 1);
+	buf_append(w->out, help, strlen(help) + 1);
+	buf_append(&w->labels, "", 1);
+	buf_append(w->out, w->labels.data, w->labels.len);
+	w->labels.len = 0;
+}
+
+void metrics_sample(struct metrics_writer *w, const char *name, const char *help, double value)
+{
+	write_record(w, name, help, value, &(struct histogram){ 0 });
+}
+
+void metrics_histogram(struct metrics_writer *w, const char *name, const char *help,
+		       const uint64_t *counts, uint8_t step, uint64_t sum_us)
+{
+	struct histogram h = { .step = step };
+	uint64_t calls = 0;
+	unsigned next = 0;
+
+	for (unsigned bits = 0; bits <= LAST_BOUND_BITS; bits += step) {
+		while (next <= latency_bucket(1ull << bits))
+			calls += counts[next++];
+		h.calls[h.count++] = (double)calls;
+	}
+	while (next < LATENCY_BUCKETS)
+		calls += counts[next++];
+	h.calls[h.count++] = (double)calls;
+	write_record(w, name, help, (double)sum_us / 1e6, &h);
+}
+
+/* ---- reading ---- */
+
+/* Returns the end of the record, or NULL if it is incomplete. */
+static const char *read_record(const char *at, const char *end, struct sample *ret)
+{
+	const char **strings[] = { &ret->name, &ret->help, &ret->labels };
+	struct record_head head;
+
+	if ((size_t)(end - at) < sizeof(head))
+		return NULL;
+	memcpy(&head, at, sizeof(head));
+	at += sizeof(head);
+	if (head.count > HISTOGRAM_BOUNDS_MAX || (size_t)(end - at) < head.count * sizeof(double))
+		return NULL;
+	*ret = (struct sample){ .value = head.value, .histogram = { head.step, head.count } };
+	memcpy(ret->histogram.calls, at, head.count * sizeof(double));
+	at += head.count * sizeof(double);
+	for (unsigned i = 0; i < 3; i++) {
+		const char *nul = memchr(at, '\0', (size_t)(end - at));
+
+		if (!nul)
+			return NULL;
+		*strings[i] = at;
+		at = nul + 1;
+	}
+	return at;
+}
+
+static int by_name(const void *a, const void *b)
+{
+	const char *x = ((const struct sample *)a)->name, *y = ((const struct sample *)b)->name;
+	const int order = strcmp(x, y);
+
+	return order != 0 ? order : (x > y) - (x < y);
+}
+
+void snapshot_load(struct snapshot *s, const char *records, size_t len)
+{
+	struct sample sample;
 
 	snapshot_fini(s);
-	s->text = mem_calloc(len + 1, 1);
-	for (size_t i = 0; i < len; i++) {
-		s->text[i] = text[i];
-		lines += text[i] == '\n';
-	}
-	s->samples = mem_calloc(lines, sizeof(*s->samples));
-	for (char *line = strtok_r(s->text, "\n", &rest); line;
-	     line = strtok_r(NULL, "\n", &rest)) {
-		char *blank = strrchr(line, ' ');
-
-		if (blank && has_prefix(line, "# TYPE "))
-			type = type_named(blank + 1);
-		if (!blank || !has_prefix(line, METRICS_PREFIX))
-			continue;
-		*blank = '\0';
-		line += strlen(METRICS_PREFIX);
-		s->samples[s->count++] = (struct sample){ .series = line,
-							  .name_len = strcspn(line, "{"),
-							  .type = type,
-							  .value = strtod(blank + 1, NULL) };
-	}
-	s->sorted = mem_memdup(s->samples, lines * sizeof(*s->samples));
-	qsort(s->sorted, s->count, sizeof(*s->sorted), by_series);
+	if (len == 0)
+		return;
+	s->records = mem_memdup(records, len);
+	for (const char *at = s->records; (at = read_record(at, s->records + len, &sample));)
+		s->count++;
+	s->samples = mem_calloc(s->count + 1, sizeof(sample));
+	records = s->records;
+	for (size_t i = 0; i < s->count; i++)
+		records = read_record(records, s->records + len, &s->samples[i]);
+	qsort(s->samples, s->count, sizeof(sample), by_name);
 }
 
 void snapshot_fini(struct snapshot *s)
 {
-	mem_free(s->text);
+	mem_free(s->records);
 	mem_free(s->samples);
-	mem_free(s->sorted);
 	*s = (struct snapshot){ 0 };
 }
 
 const struct sample *snapshot_next(const struct snapshot *s, const char *name,
 				   const struct sample *after)
 {
-	size_t len = strlen(name);
+	size_t at = after ? (size_t)(after - s->samples) + 1 : 0;
 
-	for (size_t i = after ? (size_t)(after - s->samples) + 1 : 0; i < s->count; i++) {
-		const struct sample *sample = &s->samples[i];
+	for (size_t end = after ? at : s->count; at < end;) {
+		const size_t middle = at + (end - at) / 2;
 
-		if (sample->name_len == len && memcmp(sample->series, name, len) == 0)
-			return sample;
+		if (strcmp(s->samples[middle].name, name) < 0)
+			at = middle + 1;
+		else
+			end = middle;
 	}
-	return NULL;
+	return at < s->count && strcmp(s->samples[at].name, name) == 0 ? &s->samples[at] : NULL;
 }
 
-double snapshot_value(const struct snapshot *s, const char *series)
+const struct sample *snapshot_find(const struct snapshot *s, const char *name, const char *labels)
 {
-	const struct sample key = { .series = series }, *found = NULL;
+	const struct sample *at = snapshot_next(s, name, NULL);
 
-	if (s->count > 0)
-		found = bsearch(&key, s->sorted, s->count, sizeof(key), by_series);
+	while (at && strncmp(at->labels, labels, strlen(labels)) != 0)
+		at = snapshot_next(s, name, at);
+	return at;
+}
+
+double snapshot_value(const struct snapshot *s, const char *name)
+{
+	const struct sample *found = snapshot_next(s, name, NULL);
+
 	return found ? found->value : 0;
+}
+
+bool sample_has_suffix(const struct sample *sample, const char *suffix)
+{
+	const size_t len = strlen(sample->name), n = strlen(suffix);
+
+	return len >= n && strcmp(sample->name + len - n, suffix) == 0;
 }
 
 double sample_increase(const struct sample *now, const struct snapshot *before)
 {
-	double was = snapshot_value(before, now->series);
+	const struct sample *was = snapshot_find(before, now->name, now->labels);
 
-	return now->value >= was ? now->value - was : now->value;
+	return was && now->value >= was->value ? now->value - was->value : now->value;
 }
 
-bool sample_next_label(const struct sample *sample, const char **cursor, struct sample_label *ret)
+bool sample_next_label(const char **cursor, struct sample_label *ret)
 {
-	const char *at = *cursor ? *cursor : sample->series + sample->name_len;
-	const char *equals = strstr(at, "=\"");
-	size_t n = 0;
+	const char *tab = strchr(*cursor, '\t'), *end = tab ? strchr(tab + 1, '\t') : NULL;
 
-	if ((*at != '{' && *at != ',') || !equals)
+	if (!end)
 		return false;
-	snprintf(ret->name, sizeof(ret->name), "%.*s", (int)(equals - at - 1), at + 1);
-	for (at = equals + 2; *at != '\0' && *at != '"'; at++) {
-		if (at[0] == '\\' && at[1] != '\0')
-			at++;
-		if (n + 1 < sizeof(ret->value))
-			ret->value[n++] = *at;
-	}
-	ret->value[n] = '\0';
-	*cursor = *at == '"' ? at + 1 : at;
+	*ret = (struct sample_label){ *cursor, tab + 1, (int)(tab - *cursor),
+				      (int)(end - tab - 1) };
+	*cursor = end + 1;
 	return true;
 }
 
 void sample_label(const struct sample *sample, const char *name, char *dst, size_t size)
 {
 	struct sample_label label;
-	const char *cursor = NULL;
 
 	dst[0] = '\0';
-	while (sample && sample_next_label(sample, &cursor, &label)) {
-		if (strcmp(label.name, name) == 0)
-			snprintf(dst, size, "%s", label.value);
+	for (const char *at = sample ? sample->labels : ""; sample_next_label(&at, &label);) {
+		if (strncmp(label.name, name, label.name_len) == 0 && name[label.name_len] == '\0')
+			snprintf(dst, size, "%.*s", label.value_len, label.value);
 	}
 }
 
-const struct sample *histogram_add(struct histogram *sum, const struct snapshot *now,
-				   const struct sample *first, const struct snapshot *before)
+void histogram_add(struct histogram *sum, const struct sample *now, const struct snapshot *before)
 {
-	size_t available = now->count - (size_t)(first - now->samples);
-	bool was_reset = false;
-	unsigned n = 0;
+	const struct sample *was = snapshot_find(before, now->name, now->labels);
+	const struct histogram *h = &now->histogram;
 
-	do {
-		char bound[32];
+	for (unsigned i = 0; was && i < h->count; i++) {
+		if (h->calls[i] < was->histogram.calls[i])
+			was = NULL; /* it was reset */
+	}
+	for (unsigned i = 0; i < h->count; i++)
+		sum->calls[i] += h->calls[i] - (was ? was->histogram.calls[i] : 0);
+	sum->step = h->step;
+	sum->count = h->count;
+}
 
-		sample_label(&first[n], "le", bound, sizeof(bound));
-		sum->bound[n] = strtod(bound, NULL);
-		was_reset |= first[n].value < snapshot_value(before, first[n].series);
-	} while (!isinf(sum->bound[n++]) && n < available && n < HISTOGRAM_BOUNDS_MAX);
-	for (unsigned i = 0; i < n; i++)
-		sum->calls[i] += was_reset ? first[i].value : sample_increase(&first[i], before);
-	sum->count = n;
-	return &first[n - 1];
+static double bound_s(const struct histogram *h, unsigned i)
+{
+	return ldexp(1, (int)(i * h->step)) / 1e6;
 }
 
 double histogram_quantile(const struct histogram *h, double quantile)
@@ -152,14 +239,60 @@ double histogram_quantile(const struct histogram *h, double quantile)
 	double rank = h->count > 0 ? quantile * h->calls[h->count - 1] : 0;
 	double lower = 0, below = 0;
 
-	for (unsigned i = 0; rank > 0 && i < h->count; i++) {
-		if (isinf(h->bound[i]))
-			return lower;
+	for (unsigned i = 0; rank > 0 && i + 1 < h->count; i++) {
 		if (h->calls[i] >= rank)
 			return lower +
-			       (h->bound[i] - lower) * (rank - below) / (h->calls[i] - below);
-		lower = h->bound[i];
+			       (bound_s(h, i) - lower) * (rank - below) / (h->calls[i] - below);
+		lower = bound_s(h, i);
 		below = h->calls[i];
 	}
-	return NAN;
+	return rank > 0 ? lower : NAN;
+}
+
+/* ---- the text format ---- */
+
+/* `bound` is the label le, or NULL. A printable label value has the syntax of a JSON string. */
+static void write_line(const struct sample *s, const char *suffix, const char *bound, double value,
+		       struct buf *out)
+{
+	struct sample_label label;
+	char separator = '{';
+
+	buf_printf(out, PREFIX "%s%s", s->name, suffix);
+	for (const char *at = s->labels; sample_next_label(&at, &label); separator = ',') {
+		buf_printf(out, "%c%.*s=", separator, label.name_len, label.name);
+		json_quote(out, label.value, (size_t)label.value_len);
+	}
+	if (bound)
+		buf_printf(out, "%cle=\"%s\"", separator, bound);
+	buf_printf(out, "%s %.15g\n", bound || s->labels[0] ? "}" : "", value);
+}
+
+static void write_histogram(const struct sample *s, struct buf *out)
+{
+	const struct histogram *h = &s->histogram;
+	char bound[32];
+
+	for (unsigned i = 0; i < h->count; i++) {
+		snprintf(bound, sizeof(bound), "%.9g", bound_s(h, i));
+		write_line(s, "_bucket", i + 1 < h->count ? bound : "+Inf", h->calls[i], out);
+	}
+	write_line(s, "_sum", NULL, s->value, out);
+	write_line(s, "_count", NULL, h->calls[h->count - 1], out);
+}
+
+void snapshot_write_text(const struct snapshot *snapshot, struct buf *out)
+{
+	for (size_t i = 0; i < snapshot->count; i++) {
+		const struct sample *s = &snapshot->samples[i];
+		const char *type = sample_has_suffix(s, "_total") ? "counter" : "gauge";
+
+		if (i == 0 || strcmp(s[-1].name, s->name) != 0)
+			buf_printf(out, "# HELP " PREFIX "%s %s\n# TYPE " PREFIX "%s %s\n", s->name,
+				   s->help, s->name, s->histogram.count > 0 ? "histogram" : type);
+		if (s->histogram.count > 0)
+			write_histogram(s, out);
+		else
+			write_line(s, "", NULL, s->value, out);
+	}
 }

@@ -11,21 +11,6 @@ struct interval {
 	double seconds; /* NAN: `before` is not comparable */
 };
 
-/* The first sample of `name` whose labels begin with those of `like`; NULL: none. */
-static const struct sample *find_like(const struct snapshot *s, const char *name,
-				      const struct sample *like)
-{
-	const char *labels = like->series + like->name_len;
-	size_t len = labels[0] ? strlen(labels) - 1 : 0;
-	const struct sample *at = NULL;
-
-	while ((at = snapshot_next(s, name, at))) {
-		if (strncmp(at->series + at->name_len, labels, len) == 0)
-			break;
-	}
-	return at;
-}
-
 static double value_of(const struct sample *sample)
 {
 	return sample ? sample->value : NAN;
@@ -53,66 +38,69 @@ static void read_process(const struct interval *in, const struct sample *up, str
 			 struct summary_process *p)
 {
 	const struct snapshot *now = in->now;
-	const struct sample *bucket = find_like(now, "process_command_duration_seconds_bucket", up);
+	const struct sample *durations =
+		snapshot_find(now, "process_command_duration_seconds", up->labels);
 	struct histogram own = { 0 };
 	char keys[2 * SUMMARY_WORD_MAX];
 
 	sample_label(up, "role", p->role, sizeof(p->role));
 	sample_label(up, "slot", p->slot, sizeof(p->slot));
-	sample_label(find_like(now, "process_state_info", up), "state", p->state, sizeof(p->state));
-	sample_label(find_like(now, "process_last_exit_info", up), "reason", p->last_exit,
-		     sizeof(p->last_exit));
-	p->uptime_s = value_of(find_like(now, "process_uptime_seconds", up));
-	p->restarts = value_of(find_like(now, "process_restarts_total", up));
-	p->deaths = value_of(find_like(now, "process_deaths_total", up));
-	p->bytes = value_of(find_like(now, "process_memory_bytes", up));
-	p->cpu = rate_of(in, find_like(now, "process_cpu_seconds_total", up));
-	p->load.per_second = rate_of(in, find_like(now, "process_commands_total", up));
-	snprintf(keys, sizeof(keys), "shard_keys{shard=\"%s\"}", p->slot);
-	p->keys = strcmp(p->role, "worker") == 0 ? snapshot_value(now, keys) : NAN;
+	sample_label(snapshot_find(now, "process_state_info", up->labels), "state", p->state,
+		     sizeof(p->state));
+	sample_label(snapshot_find(now, "process_last_exit_info", up->labels), "reason",
+		     p->last_exit, sizeof(p->last_exit));
+	p->uptime_s = value_of(snapshot_find(now, "process_uptime_seconds", up->labels));
+	p->restarts = value_of(snapshot_find(now, "process_restarts_total", up->labels));
+	p->deaths = value_of(snapshot_find(now, "process_deaths_total", up->labels));
+	p->bytes = value_of(snapshot_find(now, "process_memory_bytes", up->labels));
+	p->cpu = rate_of(in, snapshot_find(now, "process_cpu_seconds_total", up->labels));
+	p->load.per_second = rate_of(in, snapshot_find(now, "process_commands_total", up->labels));
+	snprintf(keys, sizeof(keys), "shard\t%s\t", p->slot);
+	p->keys = strcmp(p->role, "worker") == 0 ? value_of(snapshot_find(now, "shard_keys", keys))
+						 : NAN;
 	if (strcmp(p->role, "search") == 0) {
 		p->bytes = value_of(snapshot_next(now, "search_memory_bytes", NULL));
 		p->cpu = node_rate(in, "search_cpu_seconds_total");
 		p->load.per_second = node_rate(in, "search_requests_total");
 	}
-	if (bucket) {
-		(void)histogram_add(&own, now, bucket, in->before);
-		(void)histogram_add(all, now, bucket, in->before);
+	if (durations) {
+		histogram_add(&own, durations, in->before);
+		histogram_add(all, durations, in->before);
 	}
 	set_percentiles(in, &own, &p->load);
 }
 
 static void read_peer(const struct snapshot *now, const struct sample *up, struct summary_peer *p)
 {
-	const struct sample *state = find_like(now, "peer_state_info", up);
+	const struct sample *state = snapshot_find(now, "peer_state_info", up->labels);
 
 	sample_label(up, "peer", p->address, sizeof(p->address));
 	sample_label(state, "node", p->node, sizeof(p->node));
 	sample_label(state, "state", p->state, sizeof(p->state));
-	sample_label(find_like(now, "peer_last_error_info", up), "error", p->last_error,
+	sample_label(snapshot_find(now, "peer_last_error_info", up->labels), "error", p->last_error,
 		     sizeof(p->last_error));
-	p->lag_s = value_of(find_like(now, "peer_lag_seconds", up));
-	p->lag_bytes = value_of(find_like(now, "peer_lag_bytes", up));
+	p->lag_s = value_of(snapshot_find(now, "peer_lag_seconds", up->labels));
+	p->lag_bytes = value_of(snapshot_find(now, "peer_lag_bytes", up->labels));
 }
 
 static void read_primary(const struct snapshot *now, const struct sample *partitions,
 			 struct summary_primary *p)
 {
 	sample_label(partitions, "node", p->node, sizeof(p->node));
-	sample_label(find_like(now, "cluster_primary_info", partitions), "reason", p->reason,
-		     sizeof(p->reason));
+	sample_label(snapshot_find(now, "cluster_primary_info", partitions->labels), "reason",
+		     p->reason, sizeof(p->reason));
 	p->partitions = partitions->value;
-	p->age_s = value_of(find_like(now, "cluster_primary_age_seconds", partitions));
+	p->age_s = value_of(snapshot_find(now, "cluster_primary_age_seconds", partitions->labels));
 }
 
 static void read_index(const struct snapshot *now, const struct sample *documents,
 		       struct summary_index *ix)
 {
 	sample_label(documents, "index", ix->name, sizeof(ix->name));
-	sample_label(find_like(now, "index_state_info", documents), "state", ix->state,
+	sample_label(snapshot_find(now, "index_state_info", documents->labels), "state", ix->state,
 		     sizeof(ix->state));
 	ix->documents = documents->value;
-	ix->failures = value_of(find_like(now, "index_failures", documents));
+	ix->failures = value_of(snapshot_find(now, "index_failures", documents->labels));
 }
 
 static bool is_ahead(const struct summary_ranked *a, const struct summary_ranked *b)

@@ -235,33 +235,6 @@ void cluster_status_text(const struct node *node, struct buf *out)
 		text_peer(&v, &mesh->peer[i], (int)width, out);
 }
 
-static void json_figure(const struct figure *f, struct buf *out)
-{
-	if (f->type == FIGURE_TEXT)
-		json_put_string(out, f->json, f->text);
-	else if (f->type == FIGURE_FLAG)
-		json_put_bool(out, f->json, f->number != 0);
-	else
-		json_put_int(out, f->json, f->number);
-}
-
-static void json_figures(const struct figures *all, struct buf *out)
-{
-	const char *object = NULL; /* the nested one that is open */
-
-	for (const struct figure *f = all->figure; f < all->figure + all->count; f++) {
-		if (f->json_object != object && object)
-			json_end_object(out);
-		if (f->json_object != object && f->json_object)
-			json_begin_object(out, f->json_object);
-		object = f->json_object;
-		if (f->json)
-			json_figure(f, out);
-	}
-	if (object)
-		json_end_object(out);
-}
-
 void cluster_status_json(const struct node *node, struct buf *out)
 {
 	struct figure_source v;
@@ -269,13 +242,17 @@ void cluster_status_json(const struct node *node, struct buf *out)
 
 	(void)cluster_status_read(node, &v);
 	json_begin_object(out, NULL);
-	figures_of_node(&v, &figures);
-	json_figures(&figures, out);
+	figures_of_cluster(&v, &figures);
+	figures_write_json(&figures, NULL, out);
+	if (v.status.mesh.primary.has_primary)
+		figures_write_object(&figures, "primary", out);
+	figures_write_object(&figures, "audit", out);
+	figures_write_object(&figures, "conflicts", out);
 	json_begin_array(out, "peers");
 	for (unsigned i = 0; i < v.status.mesh.peer_count; i++) {
 		json_begin_row(out);
-		figures_of_peer(&v, i, &figures);
-		json_figures(&figures, out);
+		figures_of_peer(&v, &v.status.mesh.peer[i], &figures);
+		figures_write_json(&figures, NULL, out);
 		json_end_object(out);
 	}
 	json_end_rows(out);

@@ -100,7 +100,7 @@ static void on_request(struct ev_loop *loop, ev_io *w, int events)
 	if (m->mode == MONITOR_OTLP)
 		spans_write(&m->sup->node, &m->answer);
 	else
-		exposition_write(&m->sup->node, &m->answer);
+		exposition_write_samples(&m->sup->node, &m->answer);
 	len = (uint32_t)(m->answer.len - sizeof(len));
 	memcpy(m->answer.data, &len, sizeof(len));
 	m->sent = 0;

@@ -164,77 +164,43 @@ void search_report_text(const struct node *node, struct buf *out)
 		buf_printf(out, "and %" PRIu64 " more; see FT._LIST\n", all - count);
 }
 
-static void json_indexes(const struct node *node, struct buf *out)
+static void figures_of_index(const struct listed_index *ix, struct figures *ret)
+{
+	const struct figure_group group = figures_begin(ret);
+
+#define INDEX_FIGURES
+#include "bulkhead/info/figures.def"
+#undef INDEX_FIGURES
+}
+
+void search_report_json(const struct node *node, const struct figures *of_node, struct buf *out)
 {
 	struct listed_index list[INDEX_ROWS_MAX];
 	const unsigned count = list_indexes(node, list);
+	struct figures figures;
 
-	json_begin_array(out, "index_list");
-	for (const struct listed_index *ix = list; ix < list + count; ix++) {
-		json_begin_object(out, NULL);
-		json_put_string(out, "name", ix->name);
-		json_put_string(out, "state", ix->state);
-		json_put_uint(out, "percent", ix->row.percent);
-		json_put_uint(out, "documents", ix->row.documents);
-		json_put_uint(out, "failures", ix->row.failures);
-		json_end_object(out);
-	}
-	json_end_array(out);
-}
-
-static void put_indexes(const struct node *node, struct metrics_writer *w)
-{
-	struct listed_index list[INDEX_ROWS_MAX];
-	const unsigned count = list_indexes(node, list);
-
-	metrics_family(w, "index_state_info", "State of an index: ok, building or failed.");
-	for (unsigned i = 0; i < count; i++) {
-		metrics_label(w, "index", list[i].name);
-		metrics_label(w, "state", list[i].state);
-		metrics_sample(w, 1);
-	}
-	metrics_family(w, "index_documents", "Documents in an index.");
-	for (unsigned i = 0; i < count; i++) {
-		metrics_label(w, "index", list[i].name);
-		metrics_sample(w, (double)list[i].row.documents);
-	}
-	metrics_family(w, "index_failures", "hash_indexing_failures of FT.INFO.");
-	for (unsigned i = 0; i < count; i++) {
-		metrics_label(w, "index", list[i].name);
-		metrics_sample(w, (double)list[i].row.failures);
-	}
-}
-
-/* ---- the whole process ---- */
-
-void search_report_json(const struct node *node, struct buf *out)
-{
 	if (!node->has_search)
 		return;
 	json_begin_object(out, "search");
-#define FIGURE(name, help) json_put_uint(out, #name, node->search_page->name);
-#include "bulkhead/ipc/searchpage.def"
-#undef FIGURE
-	json_indexes(node, out);
+	figures_write_json(of_node, "search", out);
+	json_begin_array(out, "index_list");
+	for (unsigned i = 0; i < count; i++) {
+		figures_of_index(&list[i], &figures);
+		figures_write_object(&figures, NULL, out);
+	}
+	json_end_array(out);
 	json_end_object(out);
-}
-
-static void put(struct metrics_writer *w, const char *name, const char *help, double value)
-{
-	metrics_family(w, name, help);
-	metrics_sample(w, value);
 }
 
 void search_report_metrics(const struct node *node, struct metrics_writer *w)
 {
-	const struct searchpage *page = node->search_page;
+	struct listed_index list[INDEX_ROWS_MAX];
+	const unsigned count = list_indexes(node, list);
+	struct figures figures;
 
-	if (!node->has_search)
-		return;
-#define FIGURE(name, help) put(w, "search_" #name, help, (double)page->name);
-#include "bulkhead/ipc/searchpage.def"
-#undef FIGURE
-	put(w, "search_cpu_seconds_total", "CPU time of the search process.",
-	    (double)(page->cpu_user_us + page->cpu_sys_us) / 1e6);
-	put_indexes(node, w);
+	for (unsigned i = 0; i < count; i++) {
+		figures_of_index(&list[i], &figures);
+		metrics_label(w, "index", list[i].name);
+		figures_write_metrics(&figures, w);
+	}
 }

@@ -1,6 +1,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "bulkhead/base/clock.h"
 #include "bulkhead/base/fault.h"
 
 #include "report-local.h"
@@ -26,6 +27,23 @@ bool slot_report_is_up(const struct node *node, const struct role_status *slot)
 	return slot->state == SLOT_UP &&
 	       (slot->heartbeat == HEARTBEAT_OK || FAULT_BREAKS("health.heartbeat")) &&
 	       !is_repairing(node, slot);
+}
+
+uint64_t slot_report_up_ms(const struct role_status *slot)
+{
+	return slot->ready_ns == 0 ? 0 : (clock_mono_ns() - slot->ready_ns) / 1000000;
+}
+
+const char *slot_report_start(const struct role_status *slot)
+{
+	static const char *const names[] = { [START_FRESH] = "fresh",
+					     [START_WARM] = "warm",
+					     [START_COLD] = "cold",
+					     [START_VERIFY] = "verify" };
+
+	if (slot->role != ROLE_WORKER || slot->generation == 0)
+		return "-";
+	return slot->start_mode <= START_VERIFY ? names[slot->start_mode] : "?";
 }
 
 int slot_report_awaited_disk(const struct node *node, const struct role_status *slot)

@@ -30,38 +30,6 @@ void format_age(uint64_t ms, char *dst, size_t size)
 		snprintf(dst, size, "%" PRIu64 "s", s);
 }
 
-static const char *start_name(const struct role_status *slot)
-{
-	if (slot->role != ROLE_WORKER || slot->generation == 0)
-		return "-";
-	switch (slot->start_mode) {
-	case START_FRESH:
-		return "fresh";
-	case START_WARM:
-		return "warm";
-	case START_COLD:
-		return "cold";
-	case START_VERIFY:
-		return "verify";
-	}
-	return "?";
-}
-
-static const char *node_state(const struct node *node)
-{
-	if (is_shutting_down(node))
-		return "stopping";
-	if (!node->was_ready)
-		return "starting";
-	return gossip_catch_up(node) == MESH_SYNCING ? "syncing" : "ready";
-}
-
-/* Time since READY, in ms; 0: not ready. */
-static uint64_t up_for_ms(const struct role_status *slot)
-{
-	return slot->ready_ns == 0 ? 0 : (clock_mono_ns() - slot->ready_ns) / 1000000;
-}
-
 /* The node's memory in one line; the figures are those of the last tick. */
 static void text_memory(const struct node *node, struct buf *out)
 {
@@ -112,10 +80,11 @@ static void text_shards(const struct node *node, struct buf *out)
 {
 	buf_printf(out, "\n%-5s  %12s  %12s  %10s\n", "shard", "keys", "memory MiB", "ops/s");
 	for (uint32_t i = 0; i < node->shards; i++) {
-		const struct shard_figures f = shard_figures_read(node, i);
+		const struct shardpage *page = node_shard_page(node, i);
 
-		buf_printf(out, "%-5u  %12" PRIu64 "  %12.1f  %10" PRIu64 "\n", i, f.keys,
-			   (double)f.used_memory / (1 << 20), f.ops_per_sec);
+		buf_printf(out, "%-5u  %12" PRIu64 "  %12.1f  %10" PRIu64 "\n", i,
+			   shardpage_sum(page, page->keys),
+			   (double)page->stats.used_memory / (1 << 20), watch_ops_per_sec(i));
 	}
 }
 
@@ -151,13 +120,13 @@ void status_text(const struct node *node, struct buf *out)
 		char note[SLOT_REASON_MAX], pid[16] = "-";
 
 		slot_report_note(node, slot, note, sizeof(note));
-		format_age(up_for_ms(slot), age, sizeof(age));
+		format_age(slot_report_up_ms(slot), age, sizeof(age));
 		if (slot->pid > 0)
 			snprintf(pid, sizeof(pid), "%d", (int)slot->pid);
 		buf_printf(out, "%-10s  %-8s  %8s  %10u  %-8s  %6u  %-5s  %s\n",
 			   role_slot_name(slot->role, slot->index), slot_report_state(node, slot),
 			   pid, slot->generation, slot->ready_ns != 0 ? age : "-", slot->deaths,
-			   start_name(slot), note);
+			   slot_report_start(slot), note);
 	}
 	text_shards(node, out);
 	search_report_text(node, out);
@@ -166,90 +135,33 @@ void status_text(const struct node *node, struct buf *out)
 /* ---- JSON
  * ----------------------------------------------------------------------------------------- */
 
-static void json_shard(struct buf *out, const struct node *node, const struct role_status *worker)
-{
-	const struct shard_figures f = shard_figures_read(node, worker->index);
-
-	json_put_uint(out, "keys", f.keys);
-	json_put_uint(out, "used_memory", f.used_memory);
-	json_put_uint(out, "ops", f.ops);
-	json_put_uint(out, "ops_per_sec", f.ops_per_sec);
-	json_put_bool(out, "rejects_writes", f.wal_error != 0);
-}
-
 static void json_slot(struct buf *out, const struct node *node, const struct role_status *slot)
 {
-	char note[SLOT_REASON_MAX];
+	struct figures figures;
 
 	json_begin_row(out);
-	json_put_string(out, "role", role_name(slot->role));
-	json_put_uint(out, "slot", slot->index);
-	json_put_string(out, "state", slot_report_state(node, slot));
-	json_put_int(out, "pid", slot->pid);
-	json_put_uint(out, "generation", slot->generation);
-	json_put_uint(out, "up_ms", up_for_ms(slot));
-	json_put_uint(out, "deaths", slot->deaths);
-	json_put_string(out, "start", start_name(slot));
-	json_put_uint(out, "keys_at_start", slot->keys);
-	json_put_uint(out, "bytes_at_start", slot->bytes);
-	json_put_uint(out, "still_ms", slot->still_ms);
-	json_put_uint(out, "stale_messages", slot->stale_messages);
-	if (slot->role == ROLE_PROXY)
-		json_put_uint(out, "request_segments", slot->request_segments);
-	if (slot->role == ROLE_WORKER)
-		json_shard(out, node, slot);
-	slot_report_note(node, slot, note, sizeof(note));
-	json_put_string(out, "note", note);
-	json_put_string(out, "reason", slot->reason);
+	figures_of_process(node, slot, &figures);
+	figures_write_json(&figures, NULL, out);
+	if (slot->role == ROLE_WORKER) {
+		figures_of_shard(&node->settings, node_shard_page(node, slot->index), &figures);
+		figures_write_json(&figures, NULL, out);
+	}
 	json_end_object(out);
 }
 
-static void json_memory(struct buf *out, const struct node *node)
-{
-	const struct node_memory *m = &node->clock_page->memory;
-	static const char *const states[] = { "easy", "tight", "full" };
-	int state = (node_memory_room(m, NODE_TIGHT_PERCENT) < 0) +
-		    (node_memory_room(m, NODE_FULL_PERCENT) < 0);
-
-	json_begin_object(out, "memory");
-	json_put_string(out, "state", states[state]);
-	json_put_uint(out, "limit", m->limit);
-	json_put_uint(out, "used", m->used);
-	json_put_uint(out, "arenas", m->arenas);
-	json_put_uint(out, "shardpages", m->shardpages);
-	json_put_uint(out, "replies", m->replies);
-	json_put_uint(out, "requests", m->requests);
-	json_put_uint(out, "pages", m->pages);
-	json_put_uint(out, "page_tables", m->page_tables);
-	json_put_uint(out, "private", m->private);
-	json_put_uint(out, "oom_kills", cgroup_oom_kills()->count);
-	json_put_uint(out, "arena_page_bytes", node->arena_page_bytes);
-	json_end_object(out);
-}
-
-static void json_archive(struct buf *out, const struct node *node)
+static void json_archive(struct buf *out, const struct node *node, const struct figures *figures)
 {
 	const struct archive_report *r = archiver_report(supervisor_of(node));
 
 	if (!r)
 		return;
 	json_begin_object(out, "archive");
-	json_put_string(out, "to", node->settings.archive);
+	figures_write_json(figures, "archive", out);
 	json_put_int(out, "pid", archiver_pid(supervisor_of(node)));
-	json_put_uint(out, "reached_ms", r->reached_ms);
-	json_put_uint(out, "waiting", r->waiting);
 	json_put_uint(out, "copied", r->copied);
 	json_put_uint(out, "failures", r->failures);
 	json_put_string(out, "failure", r->why);
 	json_end_object(out);
-}
-
-static void json_import(struct buf *out, const struct node *node)
-{
-	const uint32_t importers = node->clock_page->import.holders;
-
-	json_put_bool(out, "import_mode", importers > 0 || node->settings.import_mode);
-	json_put_uint(out, "importers", importers);
 }
 
 static void json_listeners(struct buf *out, const struct node *node)
@@ -266,30 +178,21 @@ static void json_listeners(struct buf *out, const struct node *node)
 
 void status_json(const struct node *node, struct buf *out)
 {
-	struct health health;
+	struct reading r;
 	struct role_status status;
 	const struct role_status *slot = &status;
 
 	json_begin_object(out, NULL);
-	json_put_string(out, "state", node_state(node));
-	health_evaluate(node, &health);
-	health_write_json(&health, out);
-	health_fini(&health);
-	json_put_string(out, "node_role", sole_primary_role(supervisor_of(node)));
-	json_put_int(out, "pid", getpid());
-	json_put_uint(out, "abi", BH_ABI);
-	json_put_uint(out, "up_ms", clock_mono_ms() - node->started_ms);
-	json_put_uint(out, "settings_generation", node->settings_generation);
-	json_put_uint(out, "crashes", crashes_total(node));
-	json_put_bool(out, "took_over", node->is_adopted);
-	json_memory(out, node);
-	json_archive(out, node);
-	json_import(out, node);
-	search_report_json(node, out);
+	reading_take(node, &r);
+	figures_write_json(&r.figures, NULL, out);
+	health_write_json(&r.health, out);
+	health_fini(&r.health);
+	figures_write_object(&r.figures, "memory", out);
+	json_archive(out, node, &r.figures);
+	search_report_json(node, &r.figures, out);
 	reshard_status_json(supervisor_of(node), out);
 	follower_status_json(supervisor_of(node), out);
 	colocate_hint_json(node, out);
-	json_put_string(out, "dir", node->dir);
 	json_listeners(out, node);
 	json_begin_array(out, "roles");
 	roles_each(status, i, node) json_slot(out, node, slot);

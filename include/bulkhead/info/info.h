@@ -3,7 +3,7 @@
 #define BULKHEAD_INFO_INFO_H
 
 #include "bulkhead/base/buf.h"
-#include "bulkhead/info/totals.h"
+#include "bulkhead/info/figures.h"
 
 struct arg;
 
@@ -12,6 +12,8 @@ struct info {
 	struct buf *out;
 	const struct node_view *node;
 	const struct totals *t;
+	const struct figures *figures; /* of the node */
+	const char *section;
 };
 
 /* Appends the fields of a section that only the calling process knows. */

@@ -35,6 +35,9 @@ enum admin_answer {
  * runs as a client. */
 #define ADMIN_AUDIT "audit"
 
+/* The answer is the metrics, as the binary records of metrics/snapshot.h. */
+#define ADMIN_SAMPLES "samples"
+
 /* Alone, this request lists the members' ids. "member ID VERB ARGUMENT" runs on that member:
  *
  *   check-set =HEX, set =HEX   CONFIG SET, of words that each end with a NUL

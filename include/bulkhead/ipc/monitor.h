@@ -1,7 +1,7 @@
 /* Between the supervisor and bulkhead-monitor, which has no shared memory (ADR 45).
  *
  * MONITOR_FEED_FD is a stream socket. The monitor writes one byte, and the supervisor answers with
- * a uint32_t length and that many bytes of metrics (metrics/writer.h).
+ * a uint32_t length and that many bytes of metrics (metrics/snapshot.h).
  *
  * In HTTP mode, standard input carries one CONTROL_LISTENER per address and then ends.
  */

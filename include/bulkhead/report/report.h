@@ -3,9 +3,9 @@
 #ifndef BULKHEAD_REPORT_REPORT_H
 #define BULKHEAD_REPORT_REPORT_H
 
+#include "bulkhead/info/figures.h"
 #include "bulkhead/ipc/hotkeys.h"
 #include "bulkhead/ipc/key_samples.h"
-#include "bulkhead/mesh/figures.h"
 #include "bulkhead/supervisor/admin.h"
 #include "bulkhead/supervisor/task.h"
 
@@ -46,8 +46,9 @@ void status_ps(const struct node *node, struct buf *out);
  * log covers it. */
 void status_draw_progress(const struct node *node);
 
-/* Writes all metrics in Prometheus' text format. */
-void exposition_write(const struct node *node, struct buf *out);
+/* Write all metrics, as the records of metrics/snapshot.h or in Prometheus' text format. */
+void exposition_write_samples(const struct node *node, struct buf *out);
+void exposition_write_text(const struct node *node, struct buf *out);
 
 /* Runs `bulkheadctl hotkeys`; `argv` are the words after its name. The answer comes later. */
 void hotkeys_run(const struct node *node, struct admin_client *client, uint32_t argc,

@@ -26,7 +26,7 @@ void report_sample(const struct buf *metrics)
 	struct point *p = &history[points++ % HISTORY_POINTS];
 	struct snapshot now = { 0 };
 
-	snapshot_parse(&now, metrics->data, metrics->len);
+	snapshot_load(&now, metrics->data, metrics->len);
 	summary_make(&now, &previous, &summary);
 	snapshot_fini(&previous);
 	previous = now;

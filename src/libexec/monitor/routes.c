@@ -21,20 +21,20 @@ EMBED(page_html, "index.html");
 EMBED(page_css, "page.css");
 EMBED(page_js, "page.js");
 
-static unsigned write_metrics(const struct buf *metrics, struct buf *body)
+static unsigned write_metrics(const struct snapshot *metrics, struct buf *body)
 {
-	buf_append(body, metrics->data, metrics->len);
+	snapshot_write_text(metrics, body);
 	return OK;
 }
 
-static unsigned write_report(const struct buf *metrics, struct buf *body)
+static unsigned write_report(const struct snapshot *metrics, struct buf *body)
 {
 	(void)metrics;
 	report_write_json(body);
 	return OK;
 }
 
-static unsigned write_live(const struct buf *metrics, struct buf *body)
+static unsigned write_live(const struct snapshot *metrics, struct buf *body)
 {
 	(void)metrics;
 	buf_append_str(body, "ok\n");
@@ -42,44 +42,36 @@ static unsigned write_live(const struct buf *metrics, struct buf *body)
 }
 
 /* Succeeds if `gauge` is 1. The body is the node's state and its health conditions. */
-static unsigned write_probe(const struct buf *metrics, const char *gauge, struct buf *body)
+static unsigned write_probe(const struct snapshot *metrics, const char *gauge, struct buf *body)
 {
-	char state[SAMPLE_NAME_MAX], severity[SAMPLE_NAME_MAX], text[SAMPLE_VALUE_MAX];
-	struct snapshot s = { 0 };
-	bool is_good;
+	char state[SAMPLE_VALUE_MAX], severity[SAMPLE_VALUE_MAX], text[SAMPLE_VALUE_MAX];
 
-	snapshot_parse(&s, metrics->data, metrics->len);
-	sample_label(snapshot_next(&s, "state_info", NULL), "state", state, sizeof(state));
+	sample_label(snapshot_next(metrics, "state_info", NULL), "state", state, sizeof(state));
 	buf_printf(body, "%s\n", state);
-	for (const struct sample *c = NULL; (c = snapshot_next(&s, "health_condition_info", c));) {
+	for (const struct sample *c = NULL;
+	     (c = snapshot_next(metrics, "health_condition_info", c));) {
 		sample_label(c, "severity", severity, sizeof(severity));
 		sample_label(c, "text", text, sizeof(text));
 		buf_printf(body, "%s%s\n", strcmp(severity, "warning") == 0 ? "warning: " : "",
 			   text);
 	}
-	is_good = snapshot_value(&s, gauge) > 0;
-	snapshot_fini(&s);
-	return is_good ? OK : UNAVAILABLE;
+	return snapshot_value(metrics, gauge) > 0 ? OK : UNAVAILABLE;
 }
 
-static unsigned write_ready(const struct buf *metrics, struct buf *body)
+static unsigned write_ready(const struct snapshot *metrics, struct buf *body)
 {
 	return write_probe(metrics, "ready", body);
 }
 
-static unsigned write_healthy(const struct buf *metrics, struct buf *body)
+static unsigned write_healthy(const struct snapshot *metrics, struct buf *body)
 {
 	return write_probe(metrics, "healthy", body);
 }
 
-static unsigned write_primary(const struct buf *metrics, struct buf *body)
+static unsigned write_primary(const struct snapshot *metrics, struct buf *body)
 {
-	struct snapshot s = { 0 };
-	bool is_primary;
+	const bool is_primary = snapshot_value(metrics, "primary") > 0;
 
-	snapshot_parse(&s, metrics->data, metrics->len);
-	is_primary = snapshot_value(&s, "primary") > 0;
-	snapshot_fini(&s);
 	buf_append_str(body, is_primary ? "primary\n"
 					: "not the primary; see bulkheadctl cluster status\n");
 	return is_primary ? OK : UNAVAILABLE;
@@ -88,7 +80,7 @@ static unsigned write_primary(const struct buf *metrics, struct buf *body)
 static const struct route {
 	const char *path, *content_type;
 	const char *content; /* NULL: write() makes it, and returns the status */
-	unsigned (*write)(const struct buf *metrics, struct buf *body);
+	unsigned (*write)(const struct snapshot *metrics, struct buf *body);
 } routes[] = {
 	{ "/", "text/html; charset=utf-8", page_html, NULL },
 	{ "/page.css", "text/css; charset=utf-8", page_css, NULL },
@@ -112,14 +104,17 @@ static struct response fixed(unsigned status, const char *content_type, const ch
 static struct response follow(const struct route *route)
 {
 	struct response r = { .content_type = route->content_type };
-	const struct buf *metrics;
+	struct snapshot metrics = { 0 };
+	const struct buf *records;
 
 	if (route->content)
 		return fixed(OK, route->content_type, route->content);
-	metrics = monitor_fetch();
-	if (!metrics)
+	records = monitor_fetch();
+	if (!records)
 		return fixed(UNAVAILABLE, PLAIN_TEXT, "the supervisor does not answer\n");
-	r.status = route->write(metrics, &r.body);
+	snapshot_load(&metrics, records->data, records->len);
+	r.status = route->write(&metrics, &r.body);
+	snapshot_fini(&metrics);
 	return r;
 }
 

@@ -53,11 +53,11 @@ static void flush(struct statsd *s)
 }
 
 /* Label values can come from clients, and the protocol has no quoting. */
-static void append_value(struct statsd *s, const char *value)
+static void append_value(struct statsd *s, const char *value, int len)
 {
 	const char *allowed = s->has_tags ? "-./:" : "-";
 
-	for (; *value; value++) {
+	for (const char *end = value + len; value < end; value++) {
 		bool is_safe = isalnum((unsigned char)*value) || strchr(allowed, *value);
 
 		buf_append(&s->line, is_safe ? value : "_", 1);
@@ -66,17 +66,15 @@ static void append_value(struct statsd *s, const char *value)
 
 static void append_labels(struct statsd *s, const struct sample *sample)
 {
-	const char *cursor = NULL, *separator = "|#";
+	const char *cursor = sample->labels, *separator = "|#";
 	struct sample_label label;
 
-	while (sample_next_label(sample, &cursor, &label)) {
-		if (strcmp(label.name, "le") == 0)
-			continue;
+	while (sample_next_label(&cursor, &label)) {
 		if (s->has_tags)
-			buf_printf(&s->line, "%s%s:", separator, label.name);
+			buf_printf(&s->line, "%s%.*s:", separator, label.name_len, label.name);
 		else
 			buf_append_str(&s->line, ".");
-		append_value(s, label.value);
+		append_value(s, label.value, label.value_len);
 		separator = ",";
 	}
 	for (const char *tag = s->tags; *(tag += strspn(tag, ", ")); tag += strcspn(tag, ", ")) {
@@ -85,17 +83,16 @@ static void append_labels(struct statsd *s, const struct sample *sample)
 	}
 }
 
-/* Sends the sample under its name, with the part from the last underscore on replaced by `ending`
- * unless that is NULL. */
+/* Sends a value under the sample's name, without a counter's _total and with `ending`. */
 static void put(struct statsd *s, const struct sample *sample, const char *ending, double value,
 		char type)
 {
-	const char *name = sample->series, *underscore = memrchr(name, '_', sample->name_len);
-	size_t len = ending && underscore ? (size_t)(underscore - name) : sample->name_len;
+	const char *name = sample->name;
+	const size_t len = strlen(name) - (type == 'c' ? strlen("_total") : 0);
 
 	buf_clear(&s->line);
 	buf_printf(&s->line, "%s%s%.*s%s", s->prefix, s->prefix[0] ? "." : "", (int)len, name,
-		   ending ? ending : "");
+		   ending);
 	if (!s->has_tags)
 		append_labels(s, sample);
 	buf_printf(&s->line, ":%.*f|%c", value > floor(value) ? 9 : 0, value, type);
@@ -108,38 +105,29 @@ static void put(struct statsd *s, const struct sample *sample, const char *endin
 	buf_append(&s->datagram, s->line.data, s->line.len);
 }
 
-/* Returns the last bucket. */
-static const struct sample *put_histogram(struct statsd *s, const struct snapshot *now,
-					  const struct sample *first, const struct snapshot *before)
+static void put_histogram(struct statsd *s, const struct sample *now, const struct snapshot *before)
 {
 	struct histogram h = { 0 };
-	const struct sample *last = histogram_add(&h, now, first, before);
 
+	histogram_add(&h, now, before);
 	if (h.calls[h.count - 1] > 0) {
-		put(s, first, ".p50", histogram_quantile(&h, 0.5), 'g');
-		put(s, first, ".p99", histogram_quantile(&h, 0.99), 'g');
+		put(s, now, ".p50", histogram_quantile(&h, 0.5), 'g');
+		put(s, now, ".p99", histogram_quantile(&h, 0.99), 'g');
 	}
-	return last;
-}
-
-static bool has_ending(const struct sample *sample, const char *ending)
-{
-	size_t n = strlen(ending);
-
-	return sample->name_len >= n &&
-	       memcmp(sample->series + sample->name_len - n, ending, n) == 0;
 }
 
 static void put_all(struct statsd *s, const struct snapshot *now, const struct snapshot *before)
 {
 	for (const struct sample *at = now->samples; at < now->samples + now->count; at++) {
+		const bool is_counter = sample_has_suffix(at, "_total");
+
 		/* StatsD keeps a gauge's last value, so a state that has ended would stay at 1. */
-		if (at->type == SAMPLE_GAUGE && !has_ending(at, "_info"))
-			put(s, at, NULL, at->value, 'g');
-		else if (at->type == SAMPLE_COUNTER && before->count > 0)
+		if (!is_counter && at->histogram.count == 0 && !sample_has_suffix(at, "_info"))
+			put(s, at, "", at->value, 'g');
+		else if (is_counter && before->count > 0)
 			put(s, at, "", sample_increase(at, before), 'c');
-		else if (has_ending(at, "_bucket") && before->count > 0)
-			at = put_histogram(s, now, at, before);
+		else if (at->histogram.count > 0 && before->count > 0)
+			put_histogram(s, at, before);
 	}
 	flush(s);
 }
@@ -155,7 +143,7 @@ void statsd_run(struct statsd *s)
 
 		if (!metrics)
 			continue;
-		snapshot_parse(&now, metrics->data, metrics->len);
+		snapshot_load(&now, metrics->data, metrics->len);
 		s->error = 0;
 		put_all(s, &now, &before);
 		if (s->error != 0 && s->error != logged)

@@ -627,8 +627,6 @@ void health_write_text(const struct health *health, struct buf *out)
 
 void health_write_json(const struct health *health, struct buf *out)
 {
-	json_put_string(out, "health", health->state);
-	json_put_bool(out, "impaired", health->is_impaired);
 	json_begin_array(out, "conditions");
 	for (size_t i = 0; i < health->count; i++) {
 		const struct health_condition *c = &health->condition[i];

@@ -133,15 +133,6 @@ static void watch_copiers(const struct role_status *worker, const struct checkpo
 			 worker->index, was_ms / 1000);
 }
 
-static uint64_t count_ops(const struct node *node, uint32_t shard)
-{
-	uint64_t ops = node_shard_page(node, shard)->stats.commands_processed;
-
-	for (uint32_t i = 0; i < node->proxies; i++)
-		ops += node->proxy_page[i]->direct_reads[shard];
-	return ops;
-}
-
 static void watch_rate(const struct node *node, uint32_t shard)
 {
 	struct watch *w = &watches[shard];
@@ -149,7 +140,7 @@ static void watch_rate(const struct node *node, uint32_t shard)
 
 	if (elapsed_ms < RATE_MS)
 		return;
-	const uint64_t ops = count_ops(node, shard);
+	const uint64_t ops = work_of(node, ROLE_WORKER, shard).commands;
 	/* CONFIG RESETSTAT restarts the count. */
 	const bool is_valid = w->ops_time_ms != 0 && ops >= w->ops;
 
@@ -158,13 +149,9 @@ static void watch_rate(const struct node *node, uint32_t shard)
 	w->ops_time_ms = now_ms;
 }
 
-struct shard_figures shard_figures_read(const struct node *node, uint32_t shard)
+uint64_t watch_ops_per_sec(uint32_t shard)
 {
-	const struct shardpage *page = node_shard_page(node, shard);
-
-	return (struct shard_figures){ shardpage_sum(page, page->keys), page->stats.used_memory,
-				       count_ops(node, shard), watches[shard].ops_per_sec,
-				       shard_wal_error(node, shard) };
+	return watches[shard].ops_per_sec;
 }
 
 void watch_tick(const struct node *node)

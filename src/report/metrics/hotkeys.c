@@ -8,7 +8,6 @@
 #include "bulkhead/base/json.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/num.h"
-#include "bulkhead/metrics/writer.h"
 
 #include "metrics/cross_shard_report.h"
 #include "report-local.h"

@@ -106,8 +106,10 @@ static void run_metrics(struct admin_client *client, const struct words *args)
 {
 	struct buf text = { 0 };
 
-	(void)args;
-	exposition_write(&client->sup->node, &text);
+	if (is_word(args, 0, ADMIN_SAMPLES))
+		exposition_write_samples(&client->sup->node, &text);
+	else
+		exposition_write_text(&client->sup->node, &text);
 	end_with_text(client, &text);
 }
 
@@ -424,6 +426,7 @@ static const struct {
 	{ "health", run_health, 2, false },
 	{ "upgrade", run_upgrade, 2, true },
 	{ "metrics", run_metrics, 1, false },
+	{ ADMIN_SAMPLES, run_metrics, 1, false },
 	{ "hotkeys", run_hotkeys, 6, false },
 	{ ADMIN_MEMBER, run_member, 4, false },
 	{ ADMIN_INSTALL_RESTORE, run_install_restore, 2, true },

@@ -1,0 +1,182 @@
+/* The parts of the figures table that only the supervisor knows, and the form of all figures in
+ * JSON and in the metrics. A corrupt page gives wrong figures and nothing worse. */
+#include <string.h>
+#include <unistd.h>
+
+#include "bulkhead/base/clock.h"
+#include "bulkhead/base/json.h"
+#include "bulkhead/supervisor/cgroup.h"
+
+#include "cluster/sole_primary.h"
+#include "report-local.h"
+
+#ifndef PACKAGE_VERSION
+#define PACKAGE_VERSION "unversioned"
+#endif
+
+/* ---- sources ---- */
+
+const char *node_state(const struct node *node)
+{
+	if (is_shutting_down(node))
+		return "stopping";
+	if (!node->was_ready)
+		return "starting";
+	return gossip_catch_up(node) == MESH_SYNCING ? "syncing" : "ready";
+}
+
+static bool is_any_up(const struct node *node, enum role role)
+{
+	struct role_status slot;
+
+	roles_each(slot, i, node)
+	{
+		if (slot.role == role && slot_report_is_up(node, &slot))
+			return true;
+	}
+	return false;
+}
+
+static int64_t tls_expiry_s(const struct node *node)
+{
+	for (uint32_t i = node->proxies; i-- > 0;) {
+		if (role_status(node, ROLE_PROXY, i).state == SLOT_UP)
+			return node->proxy_page[i]->tls_expiry_s;
+	}
+	return 0;
+}
+
+struct work work_of(const struct node *node, enum role role, uint32_t index)
+{
+	if (role == ROLE_PROXY) {
+		const struct proxypage *p = node->proxy_page[index];
+
+		return (struct work){ p->stats.commands_processed,
+				      p->stats.cpu_user_us + p->stats.cpu_sys_us,
+				      p->stats.resident_bytes, p->commands, p->latency };
+	}
+	if (role != ROLE_WORKER)
+		return (struct work){ 0 };
+	const struct shard_stats *s = &node_shard_page(node, index)->stats;
+	struct work work = { s->commands_processed, s->cpu_user_us + s->cpu_sys_us,
+			     s->resident_bytes, s->commands, s->latency };
+
+	for (uint32_t i = 0; i < node->proxies; i++)
+		work.commands += node->proxy_page[i]->direct_reads[index];
+	return work;
+}
+
+/* ---- the parts of the table ---- */
+
+static void figures_of_supervisor(const struct node *node, const struct health *health,
+				  struct figures *list)
+{
+	struct figure_group group = { .list = list, .is_shown = true };
+	const bool is_ready = strcmp(node_state(node), "ready") == 0 &&
+			      is_any_up(node, ROLE_PROXY) && is_any_up(node, ROLE_WORKER);
+
+#define SUPERVISOR_FIGURES
+#include "bulkhead/info/figures.def"
+#undef SUPERVISOR_FIGURES
+}
+
+void reading_take(const struct node *node, struct reading *ret)
+{
+	struct proxy_stats *sum = &ret->totals.proxy;
+
+	ret->view = (struct node_view){ .settings = &node->settings,
+					.clock = node->clock_page,
+					.search = node->has_search ? node->search_page : NULL,
+					.proxies = node->proxy_page,
+					.rates = &node->proxy_page[0]->rates,
+					.shard_count = node->shards,
+					.proxy_count = node->proxies };
+	for (uint32_t i = 0; i < node->shards; i++)
+		ret->view.shards[i] = node_shard_page(node, i);
+	totals_sum(&ret->view, &ret->totals);
+	/* A dead proxy's page keeps its last figures. */
+	for (uint32_t i = 0; i < node->proxies; i++) {
+		if (role_status(node, ROLE_PROXY, i).pid != 0)
+			continue;
+		sum->connected_clients -= node->proxy_page[i]->stats.connected_clients;
+		sum->blocked_clients -= node->proxy_page[i]->stats.blocked_clients;
+	}
+	health_evaluate(node, &ret->health);
+	figures_of_node(&ret->view, &ret->totals, &ret->figures);
+	figures_of_supervisor(node, &ret->health, &ret->figures);
+}
+
+void figures_of_process(const struct node *node, const struct role_status *slot,
+			struct figures *ret)
+{
+	static char note[SLOT_REASON_MAX];
+	struct figure_group group = figures_begin(ret);
+	const struct work work = work_of(node, slot->role, slot->index);
+	const bool is_worker = slot->role == ROLE_WORKER;
+
+	slot_report_note(node, slot, note, sizeof(note));
+#define PROCESS_FIGURES
+#include "bulkhead/info/figures.def"
+#undef PROCESS_FIGURES
+}
+
+/* ---- JSON and metrics ---- */
+
+static double metric_value(const struct figure *f)
+{
+	switch (f->type) {
+	case FIGURE_TEXT:
+		return 1;
+	case FIGURE_REAL:
+	case FIGURE_PERCENT:
+		return f->real;
+	case FIGURE_SIZE:
+		return (double)(uint64_t)f->number;
+	case FIGURE_MILLISECONDS:
+		return (double)f->number / 1e3;
+	case FIGURE_MICROSECONDS:
+	case FIGURE_CPU_TIME:
+		return (double)f->number / 1e6;
+	default:
+		return (double)f->number;
+	}
+}
+
+void figures_write_metrics(const struct figures *all, struct metrics_writer *w)
+{
+	const size_t shared = w->labels.len;
+
+	for (const struct figure *f = all->figure; f < all->figure + all->count; f++) {
+		if (!f->metric || (f->type == FIGURE_TEXT && f->text[0] == '\0'))
+			continue;
+		if (f->label)
+			metrics_label(w, f->label,
+				      f->type == FIGURE_TEXT ? f->text : f->label_value);
+		metrics_sample(w, f->metric, f->help, metric_value(f));
+		w->labels.len = shared;
+	}
+	buf_clear(&w->labels);
+}
+
+void figures_write_json(const struct figures *all, const char *object, struct buf *out)
+{
+	for (const struct figure *f = all->figure; f < all->figure + all->count; f++) {
+		if (!f->json || strcmp(f->object ? f->object : "", object ? object : "") != 0)
+			continue;
+		if (f->type == FIGURE_TEXT)
+			json_put_string(out, f->json, f->text);
+		else if (f->type == FIGURE_FLAG)
+			json_put_bool(out, f->json, f->number != 0);
+		else if (f->type == FIGURE_REAL || f->type == FIGURE_PERCENT)
+			json_put_double(out, f->json, f->real, 4);
+		else
+			json_put_int(out, f->json, f->number);
+	}
+}
+
+void figures_write_object(const struct figures *all, const char *object, struct buf *out)
+{
+	json_begin_object(out, object);
+	figures_write_json(all, object, out);
+	json_end_object(out);
+}
