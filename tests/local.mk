@@ -39,6 +39,7 @@ UNIT_TESTS = \
 	tests/unit/test_log_checkpoint \
 	tests/unit/test_cluster \
 	tests/unit/test_cluster_mode \
+	tests/unit/test_metrics_snapshot \
 	tests/unit/test_proxy_figures \
 	tests/unit/test_proxy_group \
 	tests/unit/test_proxy_monitor \
@@ -146,6 +147,7 @@ tests_unit_test_vector_threads_CPPFLAGS = $(VECTOR_CPPFLAGS)
 tests_unit_test_vector_threads_LDADD = $(VECTOR_LIBS) $(CHECK_LIBS)
 tests_unit_test_archive_LDADD = $(ARCHIVER_LIBS) $(CHECK_LIBS)
 tests_unit_test_cluster_LDADD = $(REDIS_CLUSTER_LIBS) $(COMMAND_LIBS) $(LDADD)
+tests_unit_test_metrics_snapshot_LDADD = src/metrics/libmetrics.a $(LDADD)
 tests_unit_test_proxy_figures_CPPFLAGS = $(PROXY_CPPFLAGS)
 tests_unit_test_proxy_figures_LDADD = $(PROXY_LIBS) $(LDADD)
 tests_unit_test_proxy_group_CPPFLAGS = $(PROXY_CPPFLAGS)

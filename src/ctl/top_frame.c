@@ -71,7 +71,7 @@ static void write_cross_shard(const struct summary *s, struct buf *out)
 	buf_append_str(out, "\n");
 }
 
-static void write_persistence(const struct summary_persistence *p, struct buf *out)
+static void write_persistence(const struct summary *p, struct buf *out)
 {
 	if (isnan(p->wal_unsynced_bytes))
 		return;
@@ -152,7 +152,7 @@ void top_frame_write(const struct summary *s, struct buf *out)
 {
 	write_node(s, out);
 	write_cross_shard(s, out);
-	write_persistence(&s->persistence, out);
+	write_persistence(s, out);
 	write_conditions(s, out);
 	write_processes(s, out);
 	write_last_exits(s, out);

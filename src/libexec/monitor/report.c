@@ -57,49 +57,33 @@ static void put_load(struct buf *out, const struct summary_load *load)
 	put_number(out, "p99_s", load->p99_s);
 }
 
+/* Writes the members of *source that `rows` lists. */
+#define PUT(rows, source) \
+	do { \
+		const __typeof__(*(source)) *from = (source); \
+		rows(PUT_TEXT, PUT_TEXT, PUT_NUMBER) \
+	} while (0)
+#define PUT_TEXT(member, ...) json_put_string(out, #member, from->member);
+#define PUT_NUMBER(member, ...) put_number(out, #member, from->member);
+
+#define PUT_ARRAY(name, rows, array, count) \
+	do { \
+		json_begin_array(out, name); \
+		for (unsigned i = 0; i < (count); i++) { \
+			json_begin_object(out, NULL); \
+			PUT(rows, &(array)[i]); \
+			json_end_object(out); \
+		} \
+		json_end_array(out); \
+	} while (0)
+
 static void put_process(struct buf *out, const struct summary_process *p)
 {
 	json_begin_object(out, NULL);
-	json_put_string(out, "role", p->role);
-	json_put_string(out, "slot", p->slot);
-	json_put_string(out, "state", p->state);
-	json_put_string(out, "last_exit", p->last_exit);
-	put_number(out, "uptime_s", p->uptime_s);
-	put_number(out, "restarts", p->restarts);
-	put_number(out, "deaths", p->deaths);
+	PUT(SUMMARY_PROCESS, p);
 	put_number(out, "keys", p->keys);
-	put_number(out, "bytes", p->bytes);
-	put_number(out, "cpu", p->cpu);
 	put_load(out, &p->load);
 	json_end_object(out);
-}
-
-static void put_peer(struct buf *out, const struct summary_peer *p)
-{
-	json_begin_object(out, NULL);
-	json_put_string(out, "address", p->address);
-	json_put_string(out, "node", p->node);
-	json_put_string(out, "state", p->state);
-	json_put_string(out, "last_error", p->last_error);
-	put_number(out, "lag_s", p->lag_s);
-	put_number(out, "lag_bytes", p->lag_bytes);
-	json_end_object(out);
-}
-
-static void put_primaries(struct buf *out)
-{
-	json_begin_array(out, "primaries");
-	for (unsigned i = 0; i < summary.primary_count; i++) {
-		const struct summary_primary *p = &summary.primary[i];
-
-		json_begin_object(out, NULL);
-		json_put_string(out, "node", p->node);
-		json_put_string(out, "reason", p->reason);
-		put_number(out, "partitions", p->partitions);
-		put_number(out, "age_s", p->age_s);
-		json_end_object(out);
-	}
-	json_end_array(out);
 }
 
 static void put_ranking(struct buf *out, const char *name, const struct summary_ranking *r)
@@ -113,49 +97,6 @@ static void put_ranking(struct buf *out, const char *name, const struct summary_
 		json_end_object(out);
 	}
 	json_end_array(out);
-}
-
-static void put_conditions(struct buf *out)
-{
-	json_put_uint(out, "condition_total", summary.condition_total);
-	json_begin_array(out, "conditions");
-	for (unsigned i = 0; i < summary.condition_count; i++) {
-		json_begin_object(out, NULL);
-		json_put_string(out, "condition", summary.condition[i].name);
-		json_put_string(out, "severity", summary.condition[i].severity);
-		json_put_string(out, "text", summary.condition[i].text);
-		json_end_object(out);
-	}
-	json_end_array(out);
-}
-
-static void put_persistence(struct buf *out, const struct summary_persistence *p)
-{
-	put_number(out, "wal_unsynced_bytes", p->wal_unsynced_bytes);
-	put_number(out, "checkpoint_age_s", p->checkpoint_age_s);
-	put_number(out, "archive_waiting_bytes", p->archive_waiting_bytes);
-	put_number(out, "archive_age_s", p->archive_age_s);
-}
-
-static void put_search(struct buf *out, const struct summary_search *s)
-{
-	json_begin_object(out, "search");
-	put_number(out, "indexes", s->indexes);
-	put_number(out, "documents", s->documents);
-	put_number(out, "bytes", s->bytes);
-	put_number(out, "indexed_percent", s->indexed_percent);
-	put_number(out, "unlinked_vectors", s->unlinked_vectors);
-	json_begin_array(out, "index_list");
-	for (unsigned i = 0; i < summary.index_count; i++) {
-		json_begin_object(out, NULL);
-		json_put_string(out, "name", summary.index[i].name);
-		json_put_string(out, "state", summary.index[i].state);
-		put_number(out, "documents", summary.index[i].documents);
-		put_number(out, "failures", summary.index[i].failures);
-		json_end_object(out);
-	}
-	json_end_array(out);
-	json_end_object(out);
 }
 
 static void put_point(struct buf *out, const struct point *p, uint64_t now_ms)
@@ -186,19 +127,14 @@ void report_write_json(struct buf *out)
 	uint64_t now_ms = clock_mono_ms();
 
 	json_begin_object(out, NULL);
-	json_put_string(out, "state", summary.state);
+	PUT(SUMMARY_NODE, &summary);
 	json_put_bool(out, "impaired", summary.is_impaired);
-	json_put_string(out, "role", summary.role);
-	json_put_string(out, "version", summary.version);
-	put_number(out, "node_id", summary.node_id);
-	put_conditions(out);
-	put_persistence(out, &summary.persistence);
-	put_search(out, &summary.search);
-	put_number(out, "uptime_s", summary.uptime_s);
-	put_number(out, "clients", summary.clients);
-	put_number(out, "keys", summary.keys);
-	put_number(out, "memory_bytes", summary.memory_bytes);
-	put_number(out, "memory_limit_bytes", summary.memory_limit_bytes);
+	json_put_uint(out, "condition_total", summary.condition_total);
+	PUT_ARRAY("conditions", SUMMARY_CONDITION, summary.condition, summary.condition_count);
+	json_begin_object(out, "search");
+	PUT(SUMMARY_SEARCH, &summary.search);
+	PUT_ARRAY("index_list", SUMMARY_INDEX, summary.index, summary.index_count);
+	json_end_object(out);
 	put_number(out, "hit_ratio", summary.hit_ratio);
 	put_number(out, "cross_shard_ratio", cross_shard_ratio());
 	put_load(out, &summary.load);
@@ -208,11 +144,8 @@ void report_write_json(struct buf *out)
 	for (unsigned i = 0; i < summary.process_count; i++)
 		put_process(out, &summary.process[i]);
 	json_end_array(out);
-	put_primaries(out);
-	json_begin_array(out, "peers");
-	for (unsigned i = 0; i < summary.peer_count; i++)
-		put_peer(out, &summary.peer[i]);
-	json_end_array(out);
+	PUT_ARRAY("primaries", SUMMARY_PRIMARY, summary.primary, summary.primary_count);
+	PUT_ARRAY("peers", SUMMARY_PEER, summary.peer, summary.peer_count);
 	json_begin_array(out, "history");
 	for (uint64_t i = points > HISTORY_POINTS ? points - HISTORY_POINTS : 0; i < points; i++)
 		put_point(out, &history[i % HISTORY_POINTS], now_ms);
