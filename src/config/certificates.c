@@ -9,7 +9,6 @@
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "bulkhead/base/cluster_mode.h"
@@ -19,16 +18,12 @@
 #include "bulkhead/supervisor/disk.h"
 #include "bulkhead/supervisor/fdstore.h"
 #include "bulkhead/supervisor/inherit.h"
-
-#include "process/spawn.h"
+#include "bulkhead/supervisor/service.h"
 
 #define INHERITED_NAME "certificates"
 
-enum { CHECK_TIMEOUT_MS = 10000 };
-
 static int current = -1, staged = -1;
 static int current_secret = -1, staged_secret = -1; /* cluster_secret.c */
-static int checker; /* pinned: an upgrade on the disk must not change the bundle's reader */
 
 static bool is_used_by(enum role role, const struct settings *s)
 {
@@ -128,62 +123,49 @@ static int read_files(const struct settings *s, const char *dir, char *error)
 	return bundle;
 }
 
-/* A running `bulkhead-proxy --check-tls`. */
-struct check {
-	struct child child;
-	int output;
-};
-
-/* Returns false with the cause in `error`. */
-static bool start_check(const struct node *node, int bundle, struct check *c, char *error)
+static struct launch check_launch(int bundle, int *ret_output, void *owner)
 {
-	char *argv[] = { (char *)"bulkhead-proxy", (char *)CREDENTIALS_CHECK_OPTION, NULL };
-	struct helper helper = { .argv = argv, .program = checker, .in = bundle, .hold = bundle };
-	int output[2], err;
-
-	if (pipe2(output, O_CLOEXEC | O_NONBLOCK) != 0) {
-		snprintf(error, CREDENTIALS_ERROR_MAX, "cannot check the certificates: %m");
-		return false;
-	}
-	c->output = output[0];
-	helper.out = output[1];
-	err = child_start(supervisor_of(node), &c->child, &helper);
-	close(output[1]);
-	if (err == 0)
-		return true;
-	close(output[0]);
-	snprintf(error, CREDENTIALS_ERROR_MAX, "cannot check the certificates: %s", strerror(-err));
-	return false;
+	return (struct launch){ .args = { CREDENTIALS_CHECK_OPTION },
+				.in = bundle,
+				.out = FD_LINK,
+				.extra = bundle,
+				.ret_link = ret_output,
+				.owner = owner };
 }
 
 /* Returns the checker's exit code (base/credentials.h); `error` explains any but 0. */
-static int finish_check(const struct check *c, const siginfo_t *info, char *error)
+static int finish_check(int output, const struct service *ended, char *error)
 {
-	const int code = info->si_code == CLD_EXITED ? info->si_status : EX_SOFTWARE;
-	const ssize_t n = read(c->output, error, CREDENTIALS_ERROR_MAX - 1);
+	const int code = ended->signal == 0 ? ended->exit_code : EX_SOFTWARE;
+	const ssize_t n = read(output, error, CREDENTIALS_ERROR_MAX - 1);
 
 	if (n > 0)
 		error[n] = '\0';
 	else if (code != 0)
 		snprintf(error, CREDENTIALS_ERROR_MAX,
 			 "cannot check the certificates: the checker failed or timed out");
-	close(c->output);
+	close(output);
 	return code;
+}
+
+static bool has_started(int err, char *error)
+{
+	if (err != 0)
+		snprintf(error, CREDENTIALS_ERROR_MAX, "cannot check the certificates: %s",
+			 strerror(-err));
+	return err == 0;
 }
 
 /* Blocks until the checker has ended. */
 static int check(const struct node *node, int bundle, char *error)
 {
-	struct check c = { 0 };
-	siginfo_t info;
+	int output = -1;
+	const struct launch launch = check_launch(bundle, &output, NULL);
+	struct service ended;
 
-	if (!start_check(node, bundle, &c, error))
+	if (!has_started(service_run(node, SERVICE_TLS_CHECK, &launch, &ended), error))
 		return EX_OSERR;
-	if (!child_wait(&c.child, CHECK_TIMEOUT_MS, &info)) {
-		child_signal(&c.child, SIGKILL);
-		child_wait(&c.child, -1, &info);
-	}
-	return finish_check(&c, &info, error);
+	return finish_check(output, &ended, error);
 }
 
 static void replace(int *bundle, int next)
@@ -217,8 +199,8 @@ void certificates_open(struct node *node, const char *dir)
 	}
 	if (!is_used(&node->settings))
 		return;
-	spawn_locate(supervisor_of(node)); /* --check has not done it */
-	checker = spawn_pin(supervisor_of(node), "bulkhead-proxy");
+	/* An upgrade on the disk must not change the bundle's reader. */
+	service_pin(node, SERVICE_TLS_CHECK);
 	current = read_files(&node->settings, dir, error);
 	code = current < 0 ? EX_CONFIG : keep_inherited() ? EX_OK : check(node, current, error);
 	/* An expired certificate must not keep the data and the other listeners down. */
@@ -250,7 +232,7 @@ struct staging {
 	void (*done)(const char *error); /* NULL: it has timed out */
 	struct settings settings;
 	int bundle, secret;
-	struct check check;
+	int output; /* of the checker */
 	char error[CREDENTIALS_ERROR_MAX];
 };
 
@@ -271,12 +253,14 @@ static void end_staging(struct staging *s, bool is_good)
 	mem_free(s);
 }
 
-static void on_checked(void *owner, const siginfo_t *info)
+static void on_checked(const struct service *ended)
 {
-	struct staging *s = owner;
+	struct staging *s = ended->owner;
 
-	end_staging(s, finish_check(&s->check, info, s->error) == 0);
+	end_staging(s, finish_check(s->output, ended, s->error) == 0);
 }
+
+const struct service_calls tls_check_calls = { .on_exit = on_checked };
 
 /* Returns 1 after a failure that s->error explains. */
 static int read_staged(struct disk_job *job)
@@ -297,13 +281,14 @@ static int read_staged(struct disk_job *job)
 static void on_read(struct disk_job *job, int result)
 {
 	struct staging *s = (struct staging *)job;
+	const struct launch launch = check_launch(s->bundle, &s->output, s);
 	const bool is_good = result == 0 && s->done;
 
 	if (result < 0)
 		snprintf(s->error, sizeof(s->error), "%s", strerror(-result));
 	if (!is_good || s->bundle < 0)
 		end_staging(s, is_good);
-	else if (!start_check(s->node, s->bundle, &s->check, s->error))
+	else if (!has_started(service_spawn(s->node, SERVICE_TLS_CHECK, &launch), s->error))
 		end_staging(s, false);
 }
 
@@ -332,9 +317,6 @@ void certificates_stage(const struct node *node, const struct settings *next,
 	s->done = done;
 	s->settings = *next;
 	s->bundle = s->secret = -1;
-	s->check.child = (struct child){ .owner = s,
-					 .on_death = on_checked,
-					 .timeout_ms = CHECK_TIMEOUT_MS };
 	disk_submit(DISK_CONFIG, &s->job);
 }
 

@@ -18,10 +18,9 @@
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/command/acl.h"
+#include "bulkhead/jobs/cluster.h"
+#include "bulkhead/jobs/wal.h"
 #include "bulkhead/store/vector.h"
-
-#include "cluster/registers.h"
-#include "wal/restore.h"
 
 enum { LISTED_BYTES_MAX = 48 << 10, SHOWN_BYTES_MAX = 64 };
 

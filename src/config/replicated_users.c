@@ -1,5 +1,5 @@
 /*
- * Each user is a register (cluster/registers.h) with a body as in users_merge.c. These are the
+ * Each user is a register (jobs/cluster.h) with a body as in users_merge.c. These are the
  * authority, and the files contribute only their edits. A change that is made before the peers'
  * users have arrived is tentative: it is in force and published at once, but with a version that
  * loses against any change that this node has not seen (users_version.c).
@@ -13,8 +13,7 @@
 #include "bulkhead/base/rand.h"
 #include "bulkhead/command/acl.h"
 #include "bulkhead/ipc/users.h"
-
-#include "cluster/registers.h"
+#include "bulkhead/jobs/cluster.h"
 
 enum { APPLIED_BYTES_MAX = 2 * ACL_USERS_MAX * sizeof(uint64_t) };
 
@@ -204,7 +203,7 @@ void replicated_users_commit(const struct node *node, const struct buf *patch,
 	if (accepted->len == 0 && notices.len > 0)
 		note_change(node->clock_page);
 	registers_withhold(DEFINITION_USER, accepted->len > 0); /* sending confirms them */
-	registers_send(supervisor_of(node));
+	registers_send(node);
 	save(node, &applied, &notices);
 	buf_free(&applied);
 	buf_free(&notices);
@@ -213,7 +212,7 @@ void replicated_users_commit(const struct node *node, const struct buf *patch,
 void replicated_users_on_saved(const struct node *node)
 {
 	registers_withhold(DEFINITION_USER, false);
-	registers_send(supervisor_of(node));
+	registers_send(node);
 }
 
 /* Repeats a tentative change as a binding one. */
@@ -250,7 +249,7 @@ void replicated_users_confirm(const struct node *node)
 		if (own) /* or else a removal that has been forgotten */
 			definition_put_section(&notices, confirm(&user, own));
 	}
-	registers_send(supervisor_of(node));
+	registers_send(node);
 	save(node, &(struct buf){ 0 }, &notices);
 	buf_free(&notices);
 	buf_free(&tentative);

@@ -21,15 +21,15 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/users.h"
+#include "bulkhead/jobs/imports.h"
+#include "bulkhead/jobs/wal.h"
 #include "bulkhead/supervisor/cgroup.h"
 #include "bulkhead/supervisor/disk.h"
 #include "bulkhead/supervisor/notify.h"
 #include "bulkhead/supervisor/superseded.h"
 #include "bulkhead/supervisor/ulimits.h"
 
-#include "follower.h"
 #include "gossip/gossip.h"
-#include "wal/logswitch.h"
 
 enum {
 	QUEUE_MAX = 64, /* changes of one proxy, or reloads, that wait for their turn */
@@ -137,7 +137,7 @@ static void answer(const struct change *c, const char *error)
 	else if (c->proxy != NO_PROXY)
 		answer_proxy(c, error);
 	else if (is_set_back(c))
-		logswitch_set_back(supervisor_of(node), error);
+		logswitch_set_back(error);
 }
 
 static void drop_next(void)
@@ -243,7 +243,7 @@ static void commit(void)
 	settings_diff(&old, &node->settings, note_secret, &saves_all);
 	config_report_changes(&old, &node->settings);
 	settings_warn_ineffective(&old, &node->settings);
-	follower_settings_changed(supervisor_of(node), &old);
+	follower_settings_changed(node, &old);
 	settings_wipe(&old);
 	settings_apply_log_level(&node->settings);
 	if (saves_all)
@@ -254,7 +254,7 @@ static void commit(void)
 		secret_files_check(node);
 	certificates_commit(node);
 	gossip_reconcile(supervisor_of(node));
-	logswitch_turn(supervisor_of(node));
+	logswitch_turn(node);
 	finish_when_recorded();
 }
 
@@ -294,10 +294,10 @@ static void propose(void)
 	struct role_status process;
 	int err = 0;
 
-	if (logswitch_delays_change(supervisor_of(node), next.settings.appendonly))
+	if (logswitch_delays_change(node, next.settings.appendonly))
 		return;
-	refusal = logswitch_refusal(supervisor_of(node), next.settings.appendonly);
-	if (!refusal && follower_delays_change(supervisor_of(node), &next.settings, &refusal))
+	refusal = logswitch_refusal(node, next.settings.appendonly);
+	if (!refusal && follower_delays_change(node, &next.settings, &refusal))
 		return;
 	if (!refusal)
 		err = settings_send_stage(&next.settings, is_of_users(),
@@ -387,7 +387,7 @@ static void begin_set(void)
 	why = follow_requirepass();
 	if (!why && !node->settings.replicaof[0] && !next.settings.replicaof[0] &&
 	    has_line("replicaof ="))
-		follower_note_master(supervisor_of(node));
+		follower_note_master(node);
 	if (!why && settings_changes_name_tls(change->text, change->len))
 		propose_with_certificates();
 	else if (why || (settings_diff(&node->settings, &next.settings, NULL, NULL) == 0 &&

@@ -13,9 +13,8 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/cluster_mode.h"
+#include "bulkhead/jobs/cluster.h"
 #include "bulkhead/mesh/page.h"
-
-#include "cluster/member_file.h"
 
 static bool is_tentative;
 

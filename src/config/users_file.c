@@ -18,9 +18,8 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/saved_users.h"
+#include "bulkhead/jobs/cluster.h"
 #include "bulkhead/supervisor/state_file.h"
-
-#include "cluster/registers.h"
 
 #define FIRST_LINE "bulkhead-users 1\n"
 #define DAMAGED "it is corrupt or from a newer version"

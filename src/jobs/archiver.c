@@ -11,12 +11,8 @@
  * A reshard or another rewrite of the files ends a timeline. No worker runs meanwhile, so the old
  * one is completed up to one moment, and the new one begins with the state of that moment.
  */
-#include "archiver.h"
-
 #include <errno.h>
 #include <fcntl.h>
-#include <inttypes.h>
-#include <limits.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
@@ -24,24 +20,20 @@
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
-#include <sys/wait.h>
 #include <sysexits.h>
 #include <unistd.h>
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/fault.h"
-#include "bulkhead/base/io.h"
 #include "bulkhead/base/log.h"
-#include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/archive.h"
 #include "bulkhead/log/names.h"
 #include "bulkhead/mesh/page.h"
 #include "bulkhead/supervisor/notify.h"
 
-#include "hooks.h"
-#include "process/spawn.h"
+#include "jobs-local.h"
 
 enum {
 	SAY_EVERY_MS = 60000,
@@ -49,7 +41,7 @@ enum {
 	WATCH_MS = 200,
 	HELD_UP_MS = 2 * WATCH_MS, /* the archiver itself allows a second for the way to a file */
 	LAG_TOLERATED_MS = 5000,
-	BACKOFF_BASE = 1,   /* skips the first step of the backoff, which is no delay */
+	GRACE_MS = 60000,   /* beyond two intervals, before health reports a lag */
 	RENEW_MS = 60000,   /* for the end of the WALs that a reshard has replaced */
 	RESPONSE_MS = 2000, /* for a process to react to the stop, or to SIGKILL */
 };
@@ -63,18 +55,12 @@ enum last_copy {
 	LAST_COPY_FAILED,
 };
 
-struct archiver {
-	struct supervisor *sup;
-	struct child child;
-	int reports;
-	ev_io report;
+static struct {
 	uint64_t copied, failed; /* by earlier processes */
 	uint64_t said_ms;        /* when the log told of files that were given up last */
-	bool awaits_repair;      /* no process is started until that has ended */
 	struct archive_report last;
 	uint64_t earlier_ms; /* reached_ms of the timeline before the last reshard; 0: none */
 	uint64_t renewed_ms; /* since when the process finishes that; 0: it does not */
-	ev_timer watch;
 	struct wal_mark {
 		uint64_t committed, at_ms; /* a position that the files lacked then; wall clock */
 		uint64_t written_ms;       /* they have all that was committed before */
@@ -82,106 +68,106 @@ struct archiver {
 	struct archive_member member;
 	bool is_member_sent;
 	enum last_copy last_copy;
-	ev_timer silence; /* runs during the last copy */
-	bool is_hung;     /* the process was killed for its silence */
-};
+	ev_timer silence;        /* runs during the last copy */
+	bool is_hung;            /* the process was killed for its silence */
+	const struct node *node; /* NULL: there is no archive */
+} archiver;
 
 /* Wall clock, or 0: the checkpoints from before rewritten_ms have the state of switched_ms. A start
  * sets them before it has an archiver. */
 static uint64_t switched_ms, rewritten_ms;
 
-static struct node_archive *words(const struct archiver *a)
+static struct node_archive *words(const struct node *node)
 {
-	return &a->sup->node.clock_page->archive;
+	return &node->clock_page->archive;
 }
 
-const struct archive_report *archiver_report(const struct supervisor *sup)
+const struct archive_report *archiver_report(void)
 {
-	return sup->archiver ? &sup->archiver->last : NULL;
+	return archiver.node ? &archiver.last : NULL;
 }
 
-pid_t archiver_pid(const struct supervisor *sup)
+static enum service_id current(void)
 {
-	return sup->archiver ? sup->archiver->child.pid : 0;
+	return service_pid(SERVICE_ARCHIVE_ONCE) != 0 ? SERVICE_ARCHIVE_ONCE : SERVICE_ARCHIVER;
 }
 
-bool archiver_is_finishing(const struct supervisor *sup)
+pid_t archiver_pid(void)
 {
-	const struct archiver *a = sup->archiver;
+	return service_pid(current());
+}
 
-	return a && (a->last_copy == LAST_COPY_BY_RUNNING || a->last_copy == LAST_COPY_BY_NEW);
+bool archiver_is_finishing(void)
+{
+	return archiver.last_copy == LAST_COPY_BY_RUNNING || archiver.last_copy == LAST_COPY_BY_NEW;
 }
 
 /* ---- what it reports ------------------------------------------------------------------------ */
 
-static void publish(const struct archiver *a)
+static void publish(const struct node *node)
 {
-	struct node_archive *n = words(a);
+	struct node_archive *n = words(node);
 
-	atomic_store_explicit(&n->reached_ms, a->last.reached_ms, memory_order_relaxed);
-	atomic_store_explicit(&n->waiting, a->last.waiting, memory_order_relaxed);
-	atomic_store_explicit(&n->copied, a->copied + a->last.copied, memory_order_relaxed);
-	atomic_store_explicit(&n->failures, a->failed + a->last.failures, memory_order_relaxed);
-	atomic_store_explicit(&n->has_failed, a->last.why[0] != '\0', memory_order_relaxed);
+	atomic_store_explicit(&n->reached_ms, archiver.last.reached_ms, memory_order_relaxed);
+	atomic_store_explicit(&n->waiting, archiver.last.waiting, memory_order_relaxed);
+	atomic_store_explicit(&n->copied, archiver.copied + archiver.last.copied,
+			      memory_order_relaxed);
+	atomic_store_explicit(&n->failures, archiver.failed + archiver.last.failures,
+			      memory_order_relaxed);
+	atomic_store_explicit(&n->has_failed, archiver.last.why[0] != '\0', memory_order_relaxed);
 }
 
 /* A new process knows less than its predecessor until it has written something. */
-static void take(struct archiver *a, const struct archive_report *report)
+static void take(const struct node *node, const struct archive_report *report)
 {
-	struct archive_report before = a->last;
+	struct archive_report before = archiver.last;
 
-	a->last = *report;
-	a->last.why[ARCHIVE_WHY_MAX - 1] = '\0';
+	archiver.last = *report;
+	archiver.last.why[ARCHIVE_WHY_MAX - 1] = '\0';
 	if (report->reached_ms == 0) {
-		a->last.reached_ms = before.reached_ms;
-		a->last.waiting = before.waiting;
-		memcpy(a->last.needed, before.needed, sizeof(before.needed));
+		archiver.last.reached_ms = before.reached_ms;
+		archiver.last.waiting = before.waiting;
+		memcpy(archiver.last.needed, before.needed, sizeof(before.needed));
 	}
 	if (!report->is_restorable && report->reached_ms != 0)
-		a->last.reached_ms = a->earlier_ms; /* WALs without checkpoints restore nothing */
-	if (!a->last.why[0])
-		a->child.failures = BACKOFF_BASE;
-	publish(a);
+		archiver.last.reached_ms =
+			archiver.earlier_ms; /* WALs without checkpoints restore nothing */
+	if (!archiver.last.why[0])
+		service_note_working(SERVICE_ARCHIVER);
+	publish(node);
 }
 
-static int silence_max_ms(const struct archiver *a)
+static int silence_max_ms(const struct node *node)
 {
-	return MAX(a->sup->node.settings.shutdown_deadline_ms, RESPONSE_MS);
+	return MAX(node->settings.shutdown_deadline_ms, RESPONSE_MS);
 }
 
-static void expect_report(struct archiver *a, int within_ms)
+static void expect_report(const struct node *node, int within_ms)
 {
-	a->silence.repeat = within_ms / 1000.0;
-	ev_timer_again(a->sup->node.loop, &a->silence);
+	archiver.silence.repeat = within_ms / 1000.0;
+	ev_timer_again(node->loop, &archiver.silence);
 }
 
-static void on_report(struct ev_loop *loop, ev_io *w, int events)
+static void on_report(const struct service *s, const void *data, size_t len)
 {
-	static struct archive_report report;
-	struct archiver *a = w->data;
-	ssize_t n;
+	const struct archive_report *report = data;
 
-	(void)events;
-	while ((n = recv(a->reports, &report, sizeof(report), MSG_DONTWAIT)) == sizeof(report)) {
-		if (report.abi == BH_ABI && report.shards == a->sup->node.shards)
-			take(a, &report);
-		if (archiver_is_finishing(a->sup))
-			expect_report(a, silence_max_ms(a));
-	}
-	if (n >= 0)
-		ev_io_stop(loop, w); /* it has ended, or is none of ours */
+	if (len == sizeof(*report) && report->abi == BH_ABI && report->shards == s->node->shards)
+		take(s->node, report);
+	if (archiver_is_finishing())
+		expect_report(s->node, silence_max_ms(s->node));
 }
 
 /* ---- what it is told of the WALs ------------------------------------------------------------ */
 
 /* Returns false if the peers may have writes that do not reach this node. */
-static bool is_current(const struct supervisor *sup)
+static bool is_current(const struct node *node)
 {
 	struct gossip_status status;
 	const struct mesh_status *mesh = &status.mesh;
 	unsigned members = 1, heard = 1;
 
-	if (!gossippage_status(sup->node.gossip_page, clock_mono_ms(), &status) ||
+	if (!gossippage_status(node->gossip_page, clock_mono_ms(), &status) ||
 	    mesh->catch_up != MESH_CAUGHT_UP || mesh->gate == MESH_GATE_CLOSED)
 		return false;
 	for (const struct mesh_peer_status *p = mesh->peer; p < mesh->peer + mesh->peer_count;
@@ -196,19 +182,19 @@ static bool is_current(const struct supervisor *sup)
 	return 2 * heard > members;
 }
 
-static void send_member(struct archiver *a, int fd)
+static void send_member(void)
 {
-	a->is_member_sent =
-		send(fd, &a->member, sizeof(a->member), MSG_DONTWAIT | MSG_NOSIGNAL) > 0;
+	archiver.is_member_sent =
+		service_send(current(), &archiver.member, sizeof(archiver.member));
 }
 
 /* Returns when the shard's files last had all its writes, or UINT64_MAX if they keep up. The files
  * of a stalled disk look like those of an idle shard. */
-static uint64_t written_until_ms(struct archiver *a, uint32_t shard, uint64_t now_ms)
+static uint64_t written_until_ms(const struct node *node, uint32_t shard, uint64_t now_ms)
 {
-	const struct log_words *wal = &node_shard_page(&a->sup->node, shard)->log;
+	const struct log_words *wal = &node_shard_page(node, shard)->log;
 	const uint64_t committed = wal->committed, written = wal->written;
-	struct wal_mark *mark = &a->mark[shard];
+	struct wal_mark *mark = &archiver.mark[shard];
 
 	if (written >= committed)
 		*mark = (struct wal_mark){ committed, now_ms, now_ms };
@@ -217,44 +203,32 @@ static uint64_t written_until_ms(struct archiver *a, uint32_t shard, uint64_t no
 	return mark->written_ms + HELD_UP_MS < now_ms ? mark->written_ms : UINT64_MAX;
 }
 
-static void update_member(struct archiver *a)
+static void update_member(const struct node *node)
 {
-	const bool was_current = a->member.current_since_ms != UINT64_MAX;
+	const bool was_current = archiver.member.current_since_ms != UINT64_MAX;
 	const uint64_t now_ms = clock_real_ms();
-	struct archive_member next = a->member;
+	struct archive_member next = archiver.member;
 
-	if (a->sup->node.has_gossip && !a->sup->node.is_stopping &&
-	    is_current(a->sup) != was_current)
+	if (node->has_gossip && !node->is_stopping && is_current(node) != was_current)
 		next.current_since_ms = was_current ? UINT64_MAX : now_ms;
 	next.written_until_ms = UINT64_MAX;
-	for (uint32_t i = 0; i < a->sup->node.shards; i++) {
-		const uint64_t until_ms = written_until_ms(a, i, now_ms);
+	for (uint32_t i = 0; i < node->shards; i++) {
+		const uint64_t until_ms = written_until_ms(node, i, now_ms);
 
 		next.written_until_ms = MIN(next.written_until_ms, until_ms);
 	}
-	a->is_member_sent &= memcmp(&next, &a->member, sizeof(next)) == 0;
-	a->member = next;
-	if (!a->is_member_sent && a->child.pid != 0)
-		send_member(a, a->reports);
+	archiver.is_member_sent &= memcmp(&next, &archiver.member, sizeof(next)) == 0;
+	archiver.member = next;
+	if (!archiver.is_member_sent)
+		send_member();
 }
 
-static void on_watch(struct ev_loop *loop, ev_timer *w, int events)
-{
-	struct archiver *a = w->data;
-
-	(void)loop;
-	(void)events;
-	if (a->last_copy == LAST_COPY_NOT_BEGUN && a->renewed_ms == 0 &&
-	    !is_switching_shards(&a->sup->node))
-		update_member(a);
-}
-
-static void reset_marks(struct archiver *a)
+static void reset_marks(void)
 {
 	const uint64_t now_ms = clock_real_ms();
 
 	for (uint32_t i = 0; i < BH_SHARDS_MAX; i++)
-		a->mark[i] = (struct wal_mark){ 0, now_ms, now_ms };
+		archiver.mark[i] = (struct wal_mark){ 0, now_ms, now_ms };
 }
 
 static struct archive_member starting_member(const struct settings *s)
@@ -265,15 +239,6 @@ static struct archive_member starting_member(const struct settings *s)
 					!mode.has_all_keys, UINT64_MAX, UINT64_MAX };
 }
 
-static void watch_member(struct archiver *a)
-{
-	a->member = starting_member(&a->sup->node.settings);
-	reset_marks(a);
-	ev_timer_init(&a->watch, on_watch, WATCH_MS / 1000.0, WATCH_MS / 1000.0);
-	a->watch.data = a;
-	ev_timer_start(a->sup->node.loop, &a->watch);
-}
-
 /* ---- the process ---------------------------------------------------------------------------- */
 
 /* Returns "" if the archiver is to take the region from its environment. */
@@ -282,318 +247,283 @@ static const char *region_of(const struct settings *s)
 	return s->is_given[SETTING_ID_archive_region] ? s->archive_region : "";
 }
 
-static int start(struct archiver *a, int reports)
+static bool is_repairing(const struct node *node)
 {
-	struct supervisor *sup = a->sup;
-	struct settings *s = &sup->node.settings;
-	const bool is_awaited = sup->node.is_stopping || !a->child.on_death;
-	char interval[24], keep[24], switched[24], rewritten[24];
-	char *argv[] = { (char *)"bulkhead-archiver",
-			 (char *)"--from",
-			 s->archive,
-			 (char *)"--dir",
-			 sup->node.dir,
-			 (char *)"--endpoint",
-			 s->archive_endpoint,
-			 (char *)"--region",
-			 (char *)region_of(s),
-			 (char *)"--credentials",
-			 s->archive_credentials,
-			 (char *)"--interval",
-			 interval,
-			 (char *)"--keep",
-			 keep,
-			 (char *)"--switched",
-			 switched,
-			 (char *)"--rewritten",
-			 rewritten,
-			 s->archive_compression == ARCHIVE_COMPRESSION_NO ? NULL
-									  : (char *)"--compression",
-			 (char *)"zstd",
-			 NULL };
-
-	snprintf(interval, sizeof(interval), "%d", s->archive_interval);
-	snprintf(keep, sizeof(keep), "%" PRIu64, (uint64_t)s->archive_keep * 86400);
-	snprintf(switched, sizeof(switched), "%" PRIu64, switched_ms);
-	snprintf(rewritten, sizeof(rewritten), "%" PRIu64, rewritten_ms);
-	return child_start(sup, &a->child,
-			   &(struct helper){ .argv = argv,
-					     .in = reports,
-					     .out = STDOUT_FILENO,
-					     .hold = STDERR_FILENO,
-					     .nice = is_awaited ? 0 : ARCHIVER_NICE });
+	return node->clock_page->repairing_shards != 0 || node->clock_page->lacks_partitions;
 }
 
-static void send_order(int fd, uint8_t order)
+static void send_end(void)
 {
-	(void)send(fd, &order, sizeof(order), MSG_DONTWAIT | MSG_NOSIGNAL);
+	(void)service_send(current(), &(uint8_t){ ARCHIVE_HAS_ENDED }, 1);
 }
 
-static bool is_repairing(const struct supervisor *sup)
+/* A process for one job finds its order beside the member. */
+static int greet(const struct node *node, int link)
 {
-	return sup->node.clock_page->repairing_shards != 0 ||
-	       sup->node.clock_page->lacks_partitions;
+	const uint8_t order = archiver.node ? ARCHIVE_HAS_ENDED : ARCHIVE_WILL_BE_REWRITTEN;
+
+	(void)node;
+	archiver.is_member_sent =
+		send(link, &archiver.member, sizeof(archiver.member), MSG_NOSIGNAL) > 0;
+	if (!archiver.node || archiver.last_copy == LAST_COPY_BY_NEW)
+		(void)send(link, &order, sizeof(order), MSG_NOSIGNAL);
+	return 0;
 }
 
-static void begin(struct archiver *a)
+static int spawn(const struct node *node, enum service_id id, int *ret_link)
 {
-	int pair[2], err = 0;
+	const struct settings *s = &node->settings;
+	const struct launch launch = {
+		.args = { "--from",
+			  s->archive,
+			  "--dir",
+			  node->dir,
+			  "--endpoint",
+			  s->archive_endpoint,
+			  "--region",
+			  region_of(s),
+			  "--credentials",
+			  s->archive_credentials,
+			  "--interval",
+			  DECIMAL(s->archive_interval),
+			  "--keep",
+			  DECIMAL(s->archive_keep * 86400ull),
+			  "--switched",
+			  DECIMAL(switched_ms),
+			  "--rewritten",
+			  DECIMAL(rewritten_ms),
+			  s->archive_compression == ARCHIVE_COMPRESSION_NO ? NULL : "--compression",
+			  "zstd" },
+		.in = FD_LINK,
+		.nice = id == SERVICE_ARCHIVER ? ARCHIVER_NICE : 0,
+		.greet = greet,
+		.ret_link = ret_link,
+	};
 
-	a->awaits_repair = is_repairing(a->sup);
-	if (a->awaits_repair) {
-		snprintf(a->last.why, ARCHIVE_WHY_MAX, "paused %s",
-			 a->sup->node.clock_page->lacks_partitions
-				 ? "while this node lacks data"
-				 : "until a damaged shard is repaired");
-		memset(a->last.needed, 0, sizeof(a->last.needed)); /* file numbers begin again */
-		publish(a);
-		return;
-	}
-	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) != 0)
-		err = -errno;
-	if (err == 0) {
-		send_member(a, pair[0]);
-		if (a->last_copy == LAST_COPY_BY_NEW)
-			send_order(pair[0], ARCHIVE_HAS_ENDED);
-		err = start(a, pair[1]);
-		close(pair[1]);
-		if (err != 0)
-			close(pair[0]);
-	}
+	return service_spawn(node, id, &launch);
+}
+
+static int begin(const struct node *node, enum service_id id)
+{
+	const int err = spawn(node, id, NULL);
+
 	if (err != 0) {
-		snprintf(a->last.why, ARCHIVE_WHY_MAX, "cannot start the archiver: %s",
+		snprintf(archiver.last.why, ARCHIVE_WHY_MAX, "cannot start the archiver: %s",
 			 strerror(-err));
-		log_error("%s", a->last.why);
-		publish(a);
-		child_retry_later(a->sup, &a->child);
-		return;
+		publish(node);
+		return err;
 	}
-	a->reports = pair[0];
-	ev_io_set(&a->report, a->reports, EV_READ);
-	ev_io_start(a->sup->node.loop, &a->report);
-	log_info("archive: started pid %d", (int)a->child.pid);
-	if (!cluster_mode(&a->sup->node.settings).has_all_keys)
+	log_info("archive: started pid %d", (int)archiver_pid());
+	if (!cluster_mode(&node->settings).has_all_keys)
 		log_info("archive: it has only this node's partitions (replication-factor); "
 			 "archive every node");
+	return 0;
 }
 
-static void on_again(void *owner)
+/* Returns true during a repair, because a restore point would lack that shard's data. */
+static bool pause_for_repair(const struct node *node)
 {
-	struct archiver *a = owner;
-
-	if (is_switching_shards(&a->sup->node))
-		child_retry_later(a->sup, &a->child);
-	else if (!a->sup->node.is_stopping)
-		begin(a);
+	if (!is_repairing(node))
+		return false;
+	snprintf(archiver.last.why, ARCHIVE_WHY_MAX, "paused %s",
+		 node->clock_page->lacks_partitions ? "while this node lacks data"
+						    : "until a damaged shard is repaired");
+	memset(archiver.last.needed, 0,
+	       sizeof(archiver.last.needed)); /* file numbers begin again */
+	publish(node);
+	return true;
 }
 
-static void describe_end(struct archiver *a, const siginfo_t *info)
+static bool is_wanted(const struct service *s)
 {
-	char *why = a->last.why;
+	return archiver.node && !s->node->is_stopping && !is_switching_shards(s->node) &&
+	       !pause_for_repair(s->node);
+}
 
-	if (info->si_code == CLD_EXITED)
-		snprintf(why, ARCHIVE_WHY_MAX,
-			 "the archiver exited with code %d; see the server log", info->si_status);
+static int start(const struct service *s)
+{
+	return begin(s->node, s->id);
+}
+
+static void describe_end(const struct service *s)
+{
+	snprintf(archiver.last.why, ARCHIVE_WHY_MAX,
+		 s->signal == 0 ? "the archiver exited with code %d; see the server log"
+				: "the archiver was killed by signal %d",
+		 s->signal == 0 ? s->exit_code : s->signal);
+}
+
+static void start_last_process(const struct node *node)
+{
+	archiver.last_copy = LAST_COPY_BY_NEW;
+	archiver.last.why[0] = '\0';
+	archiver.renewed_ms = 0;
+	archiver.is_hung = false;
+	if (!pause_for_repair(node) && begin(node, SERVICE_ARCHIVE_ONCE) == 0)
+		expect_report(node, silence_max_ms(node));
 	else
-		snprintf(why, ARCHIVE_WHY_MAX, "the archiver was killed by signal %d",
-			 info->si_status);
+		archiver.last_copy = LAST_COPY_FAILED;
 }
 
-static void note_end(struct archiver *a, const siginfo_t *info)
+static void continue_last_copy(const struct node *node, const struct service *s)
 {
-	describe_end(a, info);
-	log_error("%s; restarting it, clients are not affected", a->last.why);
-	a->copied += a->last.copied;
-	a->failed += a->last.failures + 1;
-	a->last.copied = a->last.failures = 0;
-	publish(a);
-}
-
-static void start_last_process(struct archiver *a)
-{
-	a->last_copy = LAST_COPY_BY_NEW;
-	a->last.why[0] = '\0';
-	a->renewed_ms = 0;
-	a->is_hung = false;
-	begin(a);
-	if (a->child.pid != 0)
-		expect_report(a, silence_max_ms(a));
-	else
-		a->last_copy = LAST_COPY_FAILED;
-}
-
-static void continue_last_copy(struct archiver *a, const siginfo_t *info)
-{
-	ev_timer_stop(a->sup->node.loop, &a->silence);
-	if (info->si_status == EX_OK && a->renewed_ms == 0) {
-		a->last_copy = LAST_COPY_COMPLETE;
-	} else if (info->si_status == ARCHIVE_EXIT_LACKS_USERS && a->renewed_ms == 0) {
-		a->last_copy = LAST_COPY_LACKS_USERS;
-	} else if (a->last_copy == LAST_COPY_BY_RUNNING) {
-		start_last_process(a);
+	ev_timer_stop(node->loop, &archiver.silence);
+	if (s->exit_code == EX_OK && archiver.renewed_ms == 0) {
+		archiver.last_copy = LAST_COPY_COMPLETE;
+	} else if (s->exit_code == ARCHIVE_EXIT_LACKS_USERS && archiver.renewed_ms == 0) {
+		archiver.last_copy = LAST_COPY_LACKS_USERS;
+	} else if (archiver.last_copy == LAST_COPY_BY_RUNNING) {
+		start_last_process(node);
 	} else {
-		a->last_copy = LAST_COPY_FAILED;
-		if (!a->last.why[0])
-			describe_end(a, info);
+		archiver.last_copy = LAST_COPY_FAILED;
+		if (!archiver.last.why[0])
+			describe_end(s);
 	}
-	a->sup->node.hooks->helper_ended(&a->sup->node);
+	node->hooks->helper_ended(node);
 }
 
 static void on_silence(struct ev_loop *loop, ev_timer *w, int events)
 {
-	struct archiver *a = w->data;
+	const struct node *node = archiver.node;
 
 	(void)events;
-	if (!a->is_hung) {
-		a->is_hung = true;
-		snprintf(a->last.why, ARCHIVE_WHY_MAX,
+	if (!archiver.is_hung) {
+		archiver.is_hung = true;
+		snprintf(archiver.last.why, ARCHIVE_WHY_MAX,
 			 "timed out uploading: no progress within shutdown-deadline-ms");
-		child_signal(&a->child, SIGKILL);
-		expect_report(a, silence_max_ms(a));
+		service_signal(current(), SIGKILL);
+		expect_report(node, silence_max_ms(node));
 		return;
 	}
 	/* Even SIGKILL has not ended it, so it waits for a file system that is gone. */
 	ev_timer_stop(loop, w);
-	a->last_copy = LAST_COPY_FAILED;
-	a->sup->node.hooks->helper_ended(&a->sup->node);
+	archiver.last_copy = LAST_COPY_FAILED;
+	node->hooks->helper_ended(node);
 }
 
-static void on_death(void *owner, const siginfo_t *info)
+static void on_death(const struct service *s)
 {
-	struct archiver *a = owner;
-
-	on_report(a->sup->node.loop, &a->report, 0);
-	ev_io_stop(a->sup->node.loop, &a->report);
-	close(a->reports);
-	if (a->last_copy != LAST_COPY_NOT_BEGUN) {
-		continue_last_copy(a, info);
+	if (archiver.last_copy != LAST_COPY_NOT_BEGUN) {
+		continue_last_copy(s->node, s);
 		return;
 	}
-	if (is_repairing(a->sup)) {
-		a->copied += a->last.copied;
-		a->failed += a->last.failures;
-		a->last.copied = a->last.failures = a->renewed_ms = 0;
-		begin(a);
-		return;
+	if (!pause_for_repair(s->node) && (archiver.renewed_ms == 0 || s->exit_code != 0)) {
+		describe_end(s);
+		log_error("%s; restarting it, clients are not affected", archiver.last.why);
+		archiver.failed++;
 	}
-	if (a->renewed_ms == 0 || info->si_status != 0)
-		note_end(a, info);
-	a->renewed_ms = 0;
-	child_retry_later(a->sup, &a->child);
+	archiver.copied += archiver.last.copied;
+	archiver.failed += archiver.last.failures;
+	archiver.last.copied = archiver.last.failures = archiver.renewed_ms = 0;
+	publish(s->node);
 }
 
-void archiver_review_repairs(struct supervisor *sup)
-{
-	struct archiver *a = sup->archiver;
+const struct service_calls archiver_calls = {
+	.is_wanted = is_wanted, .start = start, .on_message = on_report, .on_exit = on_death
+};
+const struct service_calls archive_once_calls = { .on_message = on_report, .on_exit = on_death };
 
-	if (a && is_repairing(sup))
-		child_signal(&a->child, SIGKILL);
-	else if (a && a->awaits_repair)
-		on_again(a);
+void archiver_tick(const struct node *node)
+{
+	if (!archiver.node)
+		return;
+	if (is_repairing(node) && archiver_pid() != 0)
+		service_restart(SERVICE_ARCHIVER, true);
+	if (archiver.last_copy == LAST_COPY_NOT_BEGUN && archiver.renewed_ms == 0 &&
+	    !is_switching_shards(node))
+		update_member(node);
 }
 
-void archiver_check(struct supervisor *sup)
+void archiver_check(const struct node *node)
 {
-	const struct settings *s = &sup->node.settings;
-	const char *argv[] = { "bulkhead-archiver",
-			       "probe",
-			       "--from",
-			       s->archive,
-			       "--endpoint",
-			       s->archive_endpoint,
-			       "--region",
-			       region_of(s),
-			       "--credentials",
-			       s->archive_credentials,
-			       NULL };
-	const struct helper helper = { .argv = (char *const *)argv,
-				       .dir = s->dir,
-				       .out = STDOUT_FILENO,
-				       .hold = STDERR_FILENO };
-	int pidfd, status;
-	pid_t pid;
+	const struct settings *s = &node->settings;
+	const struct launch launch = { .args = { "probe", "--from", s->archive, "--endpoint",
+						 s->archive_endpoint, "--region", region_of(s),
+						 "--credentials", s->archive_credentials },
+				       .dir = s->dir };
+	struct service ended;
 
 	if (s->archive[0] == '\0')
 		return;
-	spawn_locate(sup);
-	pidfd = spawn_helper(&helper, &pid);
-	if (pidfd < 0)
-		fatal(EX_OSFILE, "cannot start the archiver: %s", strerror(-pidfd));
-	if (TEMP_FAILURE_RETRY(waitpid(pid, &status, 0)) < 0 || status != 0)
+	const int err = service_run(node, SERVICE_ARCHIVE_ONCE, &launch, &ended);
+
+	if (err != 0)
+		fatal(EX_OSFILE, "cannot start the archiver: %s", strerror(-err));
+	if (ended.exit_code != 0)
 		fatal(EX_CONFIG, "the archive is unusable, so a server would run without a backup");
-	close(pidfd);
 }
 
-void archiver_open(struct supervisor *sup)
+void archiver_open(const struct node *node)
 {
-	struct archiver *a;
-
 	/* An earlier supervisor's has ended with it. */
-	memset(&sup->node.clock_page->archive, 0, sizeof(struct node_archive));
-	if (sup->node.settings.archive[0] == '\0')
+	memset(words(node), 0, sizeof(struct node_archive));
+	if (node->settings.archive[0] == '\0' || loader_is_pending())
 		return;
-	a = mem_calloc(1, sizeof(*a));
-	a->sup = sup;
-	a->last.shards = sup->node.shards;
-	a->child = (struct child){ .owner = a,
-				   .on_death = on_death,
-				   .on_retry = on_again,
-				   .memory = CHILD_MEMORY_PRIVATE,
-				   .failures = BACKOFF_BASE };
-	ev_init(&a->report, on_report);
-	a->report.data = a;
-	ev_init(&a->silence, on_silence);
-	a->silence.data = a;
-	sup->archiver = a;
-	watch_member(a);
-	begin(a);
+	archiver.node = node;
+	archiver.last.shards = node->shards;
+	archiver.member = starting_member(&node->settings);
+	ev_init(&archiver.silence, on_silence);
+	reset_marks();
+}
+
+void archiver_check_health(const struct node *node, struct health *h)
+{
+	const struct archive_report *r = archiver_report();
+	const uint64_t now_ms = clock_real_ms();
+	uint64_t behind_ms = clock_mono_ms() - node->started_ms;
+
+	if (!r)
+		return;
+	if (r->reached_ms != 0 && r->reached_ms + behind_ms > now_ms)
+		behind_ms = now_ms > r->reached_ms ? now_ms - r->reached_ms : 0;
+	if (r->why[0])
+		health_add(h, HEALTH_ARCHIVE_FAILED, r->why,
+			   "the archive is failing, new writes are not backed up");
+	else if (behind_ms > 2000 * (uint64_t)node->settings.archive_interval + GRACE_MS)
+		health_add(h, HEALTH_ARCHIVE_BEHIND,
+			   amount(behind_ms / 1000, "s without a new restore point").text,
+			   "the archive is behind, new writes are not backed up");
 }
 
 /* Returns true if the process has succeeded. It is waited for while it reports progress. */
-static bool await_copy(struct archiver *a)
+static bool await_copy(const struct node *node, int link)
 {
 	uint64_t heard_ms = clock_mono_ms();
-	siginfo_t info;
+	struct archive_report report;
+	struct service ended;
 
-	while (!child_wait(&a->child, WATCH_MS, &info)) {
-		while (recv(a->reports, &a->last, sizeof(a->last), MSG_DONTWAIT) > 0)
+	while (!service_wait(SERVICE_ARCHIVE_ONCE, WATCH_MS, &ended)) {
+		while (recv(link, &report, sizeof(report), 0) > 0)
 			heard_ms = clock_mono_ms();
 		notify_send("EXTEND_TIMEOUT_USEC=%d", RENEW_MS * 1000);
-		if (clock_mono_ms() - heard_ms <= (uint64_t)silence_max_ms(a))
-			continue;
-		child_signal(&a->child, SIGKILL);
-		if (!child_wait(&a->child, RESPONSE_MS, &info))
-			child_forget(&a->child);
-		return false;
+		if (clock_mono_ms() - heard_ms > (uint64_t)silence_max_ms(node)) {
+			service_kill(SERVICE_ARCHIVE_ONCE);
+			return false;
+		}
 	}
-	return info.si_code == CLD_EXITED &&
-	       (info.si_status == EX_OK || info.si_status == ARCHIVE_EXIT_LACKS_USERS);
+	return ended.exit_code == EX_OK || ended.exit_code == ARCHIVE_EXIT_LACKS_USERS;
 }
 
-static bool copy_before_rewrite(struct supervisor *sup)
+static bool copy_before_rewrite(const struct node *node)
 {
-	struct archiver a = { .sup = sup, .member = starting_member(&sup->node.settings) };
-	int pair[2];
+	int link;
 
-	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) != 0)
+	archiver.member = starting_member(&node->settings);
+	archiver.member.written_until_ms = switched_ms;
+	if (spawn(node, SERVICE_ARCHIVE_ONCE, &link) != 0)
 		return false;
-	a.reports = pair[0];
-	a.member.written_until_ms = switched_ms;
-	send_member(&a, a.reports);
-	send_order(a.reports, ARCHIVE_WILL_BE_REWRITTEN);
-	const bool is_copied = start(&a, pair[1]) == 0 && await_copy(&a);
+	const bool is_copied = await_copy(node, link);
 
-	close(pair[0]);
-	close(pair[1]);
+	close(link);
 	return is_copied;
 }
 
-void archiver_begin_rewrite(struct supervisor *sup)
+void archiver_begin_rewrite(const struct node *node)
 {
-	if (sup->node.settings.archive[0] == '\0' || switched_ms != 0)
+	if (node->settings.archive[0] == '\0' || switched_ms != 0)
 		return;
 	switched_ms = clock_real_ms();
-	if (!copy_before_rewrite(sup))
+	if (!copy_before_rewrite(node))
 		log_warn("archive: cannot complete the timeline before the WAL is rewritten, so "
 			 "the times since its end cannot be restored; local data is complete");
 }
@@ -604,86 +534,79 @@ void archiver_end_rewrite(void)
 }
 
 /* The process' reports are ignored from now on, because they have the old count. */
-void archiver_renew(struct supervisor *sup)
+void archiver_renew(const struct node *node)
 {
 	const uint64_t now_ms = clock_real_ms();
-	struct archiver *a = sup->archiver;
 
-	if (!a)
+	if (!archiver.node)
 		return;
 	switched_ms = rewritten_ms = now_ms;
-	a->copied += a->last.copied;
-	a->failed += a->last.failures;
-	reset_marks(a);
-	a->earlier_ms = a->last.reached_ms;
-	a->last =
-		(struct archive_report){ .shards = sup->node.shards, .reached_ms = a->earlier_ms };
-	publish(a);
-	if (a->child.pid == 0)
+	archiver.copied += archiver.last.copied;
+	archiver.failed += archiver.last.failures;
+	reset_marks();
+	archiver.earlier_ms = archiver.last.reached_ms;
+	archiver.last = (struct archive_report){ .shards = node->shards,
+						 .reached_ms = archiver.earlier_ms };
+	publish(node);
+	if (archiver_pid() == 0)
 		return;
-	a->renewed_ms = clock_mono_ms();
-	a->member.written_until_ms = now_ms;
-	send_member(a, a->reports);
-	a->member.written_until_ms = UINT64_MAX;
-	send_order(a->reports, ARCHIVE_HAS_ENDED);
+	archiver.renewed_ms = clock_mono_ms();
+	archiver.member.written_until_ms = now_ms;
+	send_member();
+	archiver.member.written_until_ms = UINT64_MAX;
+	send_end();
 }
 
-bool archiver_is_renewing(const struct supervisor *sup)
+bool archiver_is_renewing(void)
 {
-	const struct archiver *a = sup->archiver;
-
-	if (!a || a->renewed_ms == 0)
+	if (!archiver.node || archiver.renewed_ms == 0)
 		return false;
-	if (clock_mono_ms() - a->renewed_ms > RENEW_MS)
-		child_signal(&a->child, SIGKILL);
+	if (clock_mono_ms() - archiver.renewed_ms > RENEW_MS)
+		service_signal(current(), SIGKILL);
 	return true;
 }
 
-bool archiver_finish(struct supervisor *sup)
+bool archiver_finish(const struct node *node)
 {
-	struct archiver *a = sup->archiver;
-
 	/* The last copy would repair an archive that has missed a reshard. */
-	if (!a || a->last_copy != LAST_COPY_NOT_BEGUN || FAULT_BREAKS("reshard.archive"))
-		return archiver_is_finishing(sup);
+	if (!archiver.node || archiver.last_copy != LAST_COPY_NOT_BEGUN ||
+	    FAULT_BREAKS("reshard.archive"))
+		return archiver_is_finishing();
 	log_info("archive: copying the rest; SIGINT stops without it");
-	if (a->renewed_ms == 0)
-		update_member(a);
-	if (a->child.pid == 0) {
-		start_last_process(a);
-		return archiver_is_finishing(sup);
+	if (archiver.renewed_ms == 0)
+		update_member(node);
+	if (archiver_pid() == 0) {
+		start_last_process(node);
+		return archiver_is_finishing();
 	}
-	a->last_copy = LAST_COPY_BY_RUNNING;
-	if (a->renewed_ms == 0)
-		send_order(a->reports, ARCHIVE_HAS_ENDED);
+	archiver.last_copy = LAST_COPY_BY_RUNNING;
+	if (archiver.renewed_ms == 0)
+		send_end();
 	/* No other process could finish the WALs from before a reshard. */
-	expect_report(a, a->renewed_ms != 0 ? silence_max_ms(a) : RESPONSE_MS);
+	expect_report(node, archiver.renewed_ms != 0 ? silence_max_ms(node) : RESPONSE_MS);
 	return true;
 }
 
-const char *archiver_close(struct supervisor *sup)
+const char *archiver_close(void)
 {
 	static char warning[ARCHIVE_WHY_MAX + 256];
-	struct archiver *a = sup->archiver;
-	siginfo_t info;
 
-	if (!a || a->last_copy == LAST_COPY_COMPLETE)
+	if (!archiver.node || archiver.last_copy == LAST_COPY_COMPLETE)
 		return NULL;
-	child_signal(&a->child, SIGKILL);
-	/* Not for ever: it may hang in a file system that is gone. */
-	if (a->child.pid != 0)
-		(void)child_wait(&a->child, RESPONSE_MS, &info);
+	service_kill(current());
 	const char *missed =
 		"the end of the WAL was archived, so a restore may lack the last writes";
 
-	if (a->last_copy == LAST_COPY_LACKS_USERS)
+	if (archiver.last_copy == LAST_COPY_LACKS_USERS)
 		missed = "the users were archived, so a restore may revive a password";
-	else if (a->last.reached_ms == 0)
+	else if (archiver.last.reached_ms == 0)
 		missed = "a restore point was confirmed, so the data may have no backup";
 	snprintf(warning, sizeof(warning),
 		 "archive: stopping before %s: %s. Keep the data directory; the next start "
 		 "uploads the rest",
-		 missed, a->last_copy > LAST_COPY_COMPLETE ? a->last.why : "the stop was forced");
+		 missed,
+		 archiver.last_copy > LAST_COPY_COMPLETE ? archiver.last.why
+							 : "the stop was forced");
 	log_warn("%s", warning);
 	return warning;
 }
@@ -713,12 +636,12 @@ static bool takes_too_much(int dir, uint64_t bytes)
 	return fstatvfs(dir, &fs) == 0 && bytes > (uint64_t)fs.f_bavail * fs.f_frsize;
 }
 
-struct archive_backlog archiver_backlog(const struct supervisor *sup, uint32_t shard)
+struct archive_backlog archiver_backlog(const struct node *node, uint32_t shard)
 {
 	return (struct archive_backlog){
-		.first = sup->archiver ? sup->archiver->last.needed[shard] : UINT64_MAX,
-		.limit = sup->node.settings.archive_backlog,
-		.shards = sup->node.shards,
+		.first = archiver.node ? archiver.last.needed[shard] : UINT64_MAX,
+		.limit = node->settings.archive_backlog,
+		.shards = node->shards,
 	};
 }
 
@@ -734,14 +657,13 @@ bool archiver_needs(struct archive_backlog *backlog, int dir, uint64_t first, ui
 	return !backlog->is_exceeded;
 }
 
-void archiver_note_gap(struct supervisor *sup)
+void archiver_note_gap(const struct node *node)
 {
-	struct archiver *a = sup->archiver;
 	uint64_t now_ms = clock_mono_ms();
 
-	atomic_fetch_add_explicit(&words(a)->given_up, 1, memory_order_relaxed);
-	if (a->said_ms == 0 || now_ms - a->said_ms >= SAY_EVERY_MS) {
-		a->said_ms = now_ms;
+	atomic_fetch_add_explicit(&words(node)->given_up, 1, memory_order_relaxed);
+	if (archiver.said_ms == 0 || now_ms - archiver.said_ms >= SAY_EVERY_MS) {
+		archiver.said_ms = now_ms;
 		log_error("the archive lags too far behind: removing WAL files that are not "
 			  "archived yet, which leaves a gap in the archive; local data is "
 			  "complete");

@@ -1,24 +1,16 @@
-#include "escrow.h"
-
-#include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
 #include <string.h>
-#include <sys/socket.h>
 #include <unistd.h>
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/cluster_mode.h"
-#include "bulkhead/base/io.h"
 #include "bulkhead/base/log.h"
-#include "bulkhead/base/mem.h"
 #include "bulkhead/ipc/shardpage.h"
 #include "bulkhead/log/names.h"
 #include "bulkhead/supervisor/disk.h"
 
-#include "process/spawn.h"
-#include "shm/segments.h"
-#include "wal/logswitch_state.h"
+#include "jobs-local.h"
 
 #define PROGRAM "bulkhead-escrow"
 enum {
@@ -31,13 +23,11 @@ enum {
 	YIELD_MS = 2000,   /* that an agent may run while a worker waits for it */
 };
 
-struct escrow_agent {
+static struct {
 	struct disk_job job; /* opens the WAL directory for the next agent */
 	bool is_starting;    /* that job is under way */
 	bool has_yielded;
 	uint64_t started_ms;
-	struct supervisor *sup;
-	struct child child;
 	struct channel channel;
 	struct control_escrow order; /* of the last one */
 
@@ -51,27 +41,29 @@ struct escrow_agent {
 	uint64_t finish_ms;  /* when the node ends at the latest; 0: it does not yet */
 	bool has_finished;
 	bool has_saved_last; /* the agent that ran after all roles had ended has succeeded */
-};
+	const struct node *node;
+} agent;
 
 static void on_message(void *arg, struct control_message *msg)
 {
-	struct escrow_agent *a = arg;
-	struct node_escrow *words = &a->sup->node.clock_page->escrow;
+	const struct node *node = agent.node;
+	struct node_escrow *words = &node->clock_page->escrow;
 	const struct control_escrow_made *made = control_payload(msg, sizeof(*made));
 
+	(void)arg;
 	if (msg->fd >= 0)
 		close(msg->fd);
 	if (msg->head.type != CONTROL_ESCROW_MADE || !made)
 		return;
-	for (uint32_t s = 0; s < a->sup->node.shards; s++) {
+	for (uint32_t s = 0; s < node->shards; s++) {
 		atomic_store_explicit(&words->kept[s], made->kept[s], memory_order_release);
-		doorbell_kick(a->sup->segments.shard[s].bell);
-		if (made->owed[s] != 0 && a->shard[s].owed == 0)
+		role_wake(node, ROLE_WORKER, s);
+		if (made->owed[s] != 0 && agent.shard[s].owed == 0)
 			log_info("shard %u lags in cross-shard transactions: its pending writes "
 				 "are saved in " LOG_DIR "/" ESCROW_NAME
 				 ", and the other shards continue",
 				 s);
-		a->shard[s].owed = made->owed[s];
+		agent.shard[s].owed = made->owed[s];
 	}
 	words->bytes = made->bytes;
 	words->made++;
@@ -84,188 +76,176 @@ static void on_broken(void *arg, const char *why)
 	log_warn(PROGRAM ": %s", why);
 }
 
-static void note_failure(struct escrow_agent *a)
+static void note_failure(const struct node *node)
 {
-	a->sup->node.clock_page->escrow.failures++;
-	a->sup->node.clock_page->escrow.is_missing = a->order.key != 0;
-	if (a->order.is_last)
+	node->clock_page->escrow.failures++;
+	node->clock_page->escrow.is_missing = agent.order.key != 0;
+	if (agent.order.is_last)
 		log_error("the end of the WALs, or their escrow file, cannot be written: unless "
 			  "shared memory is preserved, the last writes may be LOST");
-	a->needs_stand_in |= a->order.key == 0;
-	a->next_ms = clock_mono_ms() + PAUSE_MS;
+	agent.needs_stand_in |= agent.order.key == 0;
+	agent.next_ms = clock_mono_ms() + PAUSE_MS;
 }
 
-static void on_death(void *owner, const siginfo_t *info)
+static void turn(const struct node *node);
+
+static void on_death(const struct service *s)
 {
-	struct escrow_agent *a = owner;
-
-	if (info->si_code != CLD_EXITED && !a->has_yielded)
-		log_error(PROGRAM " (pid %d) was killed by signal %d", (int)info->si_pid,
-			  info->si_status);
-	if (info->si_status != 0)
-		note_failure(a);
-	a->has_saved_last = a->order.is_last && info->si_status == 0;
-	channel_finish(&a->channel);
-	if (a->finish_ms != 0)
-		escrow_turn(a->sup);
+	if (s->signal != 0 && !agent.has_yielded)
+		log_error(PROGRAM " (pid %d) was killed by signal %d", (int)s->pid, s->signal);
+	if (s->exit_code != 0)
+		note_failure(s->node);
+	agent.has_saved_last = agent.order.is_last && s->exit_code == 0;
+	channel_finish(&agent.channel);
+	if (agent.finish_ms != 0)
+		turn(s->node);
 }
+
+const struct service_calls escrow_calls = { .on_exit = on_death };
 
 /* 0 or a negative errno. */
-static int spawn(struct escrow_agent *a)
+static int spawn(const struct node *node)
 {
-	char *argv[] = { (char *)PROGRAM, NULL };
-	struct helper h = { .argv = argv, .out = STDERR_FILENO };
-	int pair[2], err;
+	int link;
+	const struct launch launch = {
+		.in = FD_LINK, .out = STDERR_FILENO, .extra = FD_LINK, .ret_link = &link
+	};
+	const int err = service_spawn(node, SERVICE_ESCROW, &launch);
 
-	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) != 0)
-		return -errno;
-	h.in = h.hold = pair[1];
-	err = child_start(a->sup, &a->child, &h);
-	close(pair[1]);
-	if (err != 0) {
-		close(pair[0]);
+	if (err != 0)
 		return err;
-	}
-	a->started_ms = clock_mono_ms();
-	a->has_yielded = false;
-	io_set_nonblock(pair[0], true);
-	channel_open(&a->channel, pair[0], 0);
+	agent.started_ms = clock_mono_ms();
+	agent.has_yielded = false;
+	channel_open(&agent.channel, link, 0);
 	return 0;
 }
 
 /* A copy, without the parts, good until the next call; NULL: the shard does not write this log yet.
  * Its worker may be changing the words. They only decide when an agent is started. */
-static const struct log_words *read_words(const struct supervisor *sup, uint32_t shard)
+static const struct log_words *read_words(const struct node *node, uint32_t shard)
 {
 	static struct log_words log;
-	const size_t bytes = offsetof(struct log_words, part);
-	ssize_t got = pread(sup->segments.shard[shard].page_ro, &log, bytes,
-			    offsetof(struct shardpage, log));
 
-	return got == (ssize_t)bytes && log.is_complete && log.number == sup->log.number ? &log
-											 : NULL;
+	memcpy(&log, &node_shard_page(node, shard)->log, offsetof(struct log_words, part));
+	return log.is_complete && log.number == logswitch.number ? &log : NULL;
 }
 
 /* Gossip must know which transactions a recovery may redo before the agent looks at any. */
-static void raise_key_bound(const struct escrow_agent *a, uint64_t key)
+static void raise_key_bound(const struct node *node, uint64_t key)
 {
-	_Atomic uint64_t *bound = &a->sup->node.clock_page->escrow.key_bound;
+	_Atomic uint64_t *bound = &node->clock_page->escrow.key_bound;
 
-	for (uint32_t s = 0; s < a->sup->node.shards; s++) {
-		const struct log_words *log = read_words(a->sup, s);
+	for (uint32_t s = 0; s < node->shards; s++) {
+		const struct log_words *log = read_words(node, s);
 
 		if (log && key != 0 && log->key_base + key > *bound)
 			*bound = log->key_base + key;
-		if (log && a->finish_ms != 0 && log->committed_key > *bound)
+		if (log && agent.finish_ms != 0 && log->committed_key > *bound)
 			*bound = log->committed_key;
 	}
 }
 
 static int open_wal_directory(struct disk_job *job)
 {
-	const struct escrow_agent *a = (struct escrow_agent *)job;
+	const struct node *node = agent.node;
 
-	return log_open_name(a->sup->node.dir_fd, logswitch_dir(), O_RDONLY | O_DIRECTORY);
+	(void)job;
+	return log_open_name(node->dir_fd, logswitch_dir(), O_RDONLY | O_DIRECTORY);
 }
 
 static void on_directory_opened(struct disk_job *job, int dir)
 {
-	struct escrow_agent *a = (struct escrow_agent *)job;
+	const struct node *node = agent.node;
+	(void)job;
 	/* The WAL may have been switched meanwhile, or the node may have stopped. */
-	const bool is_wanted = a->order.log == a->sup->log.number && !a->has_finished &&
-			       !a->sup->node.is_now && (a->order.is_last || a->finish_ms == 0);
+	const bool is_wanted = agent.order.log == logswitch.number && !agent.has_finished &&
+			       !node->is_now && (agent.order.is_last || agent.finish_ms == 0);
 	int err = dir < 0 ? dir : 0;
 
-	a->is_starting = false;
+	agent.is_starting = false;
 	if (is_wanted && err == 0)
-		err = spawn(a);
+		err = spawn(node);
 	if (is_wanted && err == 0) {
-		raise_key_bound(a, a->order.key);
-		segments_send_agent(a->sup, &a->channel);
-		channel_send(&a->channel, CONTROL_ESCROW, &a->order, sizeof(a->order), dir);
+		raise_key_bound(node, agent.order.key);
+		segments_send_agent(node, &agent.channel);
+		channel_send(&agent.channel, CONTROL_ESCROW, &agent.order, sizeof(agent.order),
+			     dir);
 	} else if (is_wanted) {
 		log_warn("cannot start " PROGRAM ": %s", strerror(-err));
-		note_failure(a);
+		note_failure(node);
 	}
 	if (dir >= 0)
 		close(dir);
 }
 
 /* In strong mode a stalled shard stops all commits anyway, and an escrow could not redo a round. */
-static bool keeps_parts(const struct supervisor *sup)
+static bool keeps_parts(const struct node *node)
 {
-	return !cluster_mode(&sup->node.settings).has_consensus;
+	return !cluster_mode(&node->settings).has_consensus;
 }
 
-static void start(struct escrow_agent *a, uint64_t key)
+static void start(const struct node *node, uint64_t key)
 {
-	a->order = (struct control_escrow){ .abi = BH_ABI,
-					    .shards = a->sup->node.shards,
-					    .log = a->sup->log.number,
-					    .is_last = a->finish_ms != 0,
-					    .keeps_parts = keeps_parts(a->sup),
-					    .key = key };
-	a->needs_stand_in = false;
-	a->is_starting = true;
-	a->job = (struct disk_job){ .what = "opening the WAL directory",
-				    .run = open_wal_directory,
-				    .done = on_directory_opened };
-	disk_submit(DISK_DATA, &a->job);
+	agent.order = (struct control_escrow){ .abi = BH_ABI,
+					       .shards = node->shards,
+					       .log = logswitch.number,
+					       .is_last = agent.finish_ms != 0,
+					       .keeps_parts = keeps_parts(node),
+					       .key = key };
+	agent.needs_stand_in = false;
+	agent.is_starting = true;
+	agent.job = (struct disk_job){ .what = "opening the WAL directory",
+				       .run = open_wal_directory,
+				       .done = on_directory_opened };
+	disk_submit(DISK_DATA, &agent.job);
 }
 
-static bool is_idle(const struct escrow_agent *a)
+bool escrow_is_idle(void)
 {
-	return a->child.pid == 0 && !a->is_starting;
+	return service_pid(SERVICE_ESCROW) == 0 && !agent.is_starting;
 }
 
-bool escrow_is_idle(const struct supervisor *sup)
+void escrow_reset(const struct node *node)
 {
-	return is_idle(sup->escrow);
+	memset(agent.shard, 0, sizeof(agent.shard));
+	node->clock_page->escrow.bytes = 0;
 }
 
-void escrow_reset(struct supervisor *sup)
+void escrow_yield(void)
 {
-	memset(sup->escrow->shard, 0, sizeof(sup->escrow->shard));
-	sup->node.clock_page->escrow.bytes = 0;
-}
-
-void escrow_yield(struct supervisor *sup)
-{
-	struct escrow_agent *a = sup->escrow;
-
-	if (a->child.pid == 0 || a->has_yielded || clock_mono_ms() - a->started_ms < YIELD_MS)
+	if (service_pid(SERVICE_ESCROW) == 0 || agent.has_yielded ||
+	    clock_mono_ms() - agent.started_ms < YIELD_MS)
 		return;
 	log_warn(PROGRAM " (pid %d) keeps a worker from starting; sending SIGKILL",
-		 (int)a->child.pid);
-	a->has_yielded = true;
-	child_signal(&a->child, SIGKILL);
+		 (int)service_pid(SERVICE_ESCROW));
+	agent.has_yielded = true;
+	service_signal(SERVICE_ESCROW, SIGKILL);
 }
 
 /* Is every operation up to the key in all of its rings, or known to be void? The agent hears of no
  * proxy that dies later. */
-static bool is_published(const struct supervisor *sup, uint64_t key)
+static bool is_published(const struct node *node, uint64_t key)
 {
 	const struct proxypage *pages[BH_PROXIES_MAX];
 	uint64_t live = 0;
 	unsigned slot;
 
-	for (uint32_t i = 0; i < sup->node.proxies; i++) {
-		pages[i] = sup->node.proxy_page[i];
-		live |= (uint64_t)sup->proxy[i].is_granted << i;
+	for (uint32_t i = 0; i < node->proxies; i++) {
+		pages[i] = node->proxy_page[i];
+		live |= (uint64_t)role_status(node, ROLE_PROXY, i).is_granted << i;
 	}
-	return key <= bakery_bound(pages, sup->node.proxies) &&
-	       bakery_settled(pages, sup->node.proxies, live, key, &slot);
+	return key <= bakery_bound(pages, node->proxies) &&
+	       bakery_settled(pages, node->proxies, live, key, &slot);
 }
 
 /* The key up to which the shard needs a new escrow; 0: it needs none. One that has paid what it
  * owed does, too: its data shall not stay there. */
-static uint64_t look_at(struct escrow_agent *a, uint32_t shard, uint64_t now_ms)
+static uint64_t look_at(const struct node *node, uint32_t shard, uint64_t now_ms)
 {
-	const struct log_words *log = read_words(a->sup, shard);
-	uint64_t kept = a->sup->node.clock_page->escrow.kept[shard];
-	uint64_t wait_ms =
-		a->sup->node.settings.appendfsync == FSYNC_ALWAYS ? ALWAYS_MS : OTHERWISE_MS;
-	struct watched *w = &a->shard[shard];
+	const struct log_words *log = read_words(node, shard);
+	uint64_t kept = node->clock_page->escrow.kept[shard];
+	uint64_t wait_ms = node->settings.appendfsync == FSYNC_ALWAYS ? ALWAYS_MS : OTHERWISE_MS;
+	struct watched *w = &agent.shard[shard];
 
 	if (!log)
 		return 0;
@@ -276,61 +256,68 @@ static uint64_t look_at(struct escrow_agent *a, uint32_t shard, uint64_t now_ms)
 	} else if (now_ms - w->since_ms >= wait_ms && w->key <= log->disk_key) {
 		return log->disk_key - log->key_base;
 	}
-	return w->owed != 0 && w->owed <= log->disk_key ? a->key : 0;
+	return w->owed != 0 && w->owed <= log->disk_key ? agent.key : 0;
 }
 
-void escrow_turn(struct supervisor *sup)
+static void turn(const struct node *node)
 {
-	struct escrow_agent *a = sup->escrow;
 	uint64_t now_ms = clock_mono_ms(), key = 0;
 
-	if (a->finish_ms != 0 && !a->has_finished)
-		sup->node.hooks->helper_ended(&sup->node); /* or has had its time */
-	if (a->finish_ms != 0)
+	if (agent.finish_ms != 0 && !agent.has_finished)
+		node->hooks->helper_ended(node); /* or has had its time */
+	if (agent.finish_ms != 0)
 		return;
-	a->needs_stand_in &= logswitch_is_on(sup);
-	for (uint32_t s = 0; s < sup->node.shards && logswitch_is_on(sup) && keeps_parts(sup);
-	     s++) {
-		uint64_t needed = look_at(a, s, now_ms);
+	agent.needs_stand_in &= logswitch_is_on();
+	for (uint32_t s = 0; s < node->shards && logswitch_is_on() && keeps_parts(node); s++) {
+		uint64_t needed = look_at(node, s, now_ms);
 
-		if (needed > key && is_published(sup, needed))
+		if (needed > key && is_published(node, needed))
 			key = needed;
 	}
 	if (key == 0)
-		sup->node.clock_page->escrow.is_missing = 0;
-	if (key > a->key)
-		a->key = key;
-	if ((key != 0 || a->needs_stand_in) && is_idle(a) && now_ms >= a->next_ms)
-		start(a, key != 0 ? a->key : 0);
+		node->clock_page->escrow.is_missing = 0;
+	if (key > agent.key)
+		agent.key = key;
+	if ((key != 0 || agent.needs_stand_in) && escrow_is_idle() && now_ms >= agent.next_ms)
+		start(node, key != 0 ? agent.key : 0);
 }
 
-void escrow_stand_in(struct supervisor *sup)
+void escrow_stand_in(const struct node *node)
 {
-	sup->escrow->needs_stand_in = true;
-	escrow_turn(sup);
+	agent.needs_stand_in = true;
+	turn(node);
 }
 
-void escrow_open(struct supervisor *sup)
+void escrow_tick(const struct node *node)
 {
-	struct escrow_agent *a = sup->escrow = mem_calloc(1, sizeof(*a));
+	if (!is_switching_shards(node))
+		turn(node);
+}
 
-	a->sup = sup;
-	programs_require(PROGRAM);
-	channel_init(&a->channel, sup->node.loop, on_message, on_broken, a);
-	a->child = (struct child){ .owner = a, .on_death = on_death };
+void escrow_open(const struct node *node)
+{
+	agent.node = node;
+	channel_init(&agent.channel, node->loop, on_message, on_broken, NULL);
+}
+
+void escrow_check_health(const struct node *node, struct health *h)
+{
+	if (node->settings.appendonly && node->clock_page->escrow.is_missing)
+		health_add(h, HEALTH_ESCROW_FAILED, "",
+			   "pending cross-shard transactions cannot be saved; see the server log");
 }
 
 /* It would do no harm, but it holds somebody's data. */
-void escrow_discharge(const struct supervisor *sup)
+void escrow_discharge(const struct node *node)
 {
-	if (!sup->node.is_adopted && logswitch_has_all(sup) && sup->escrow->key == 0)
-		disk_remove(sup->node.dir_fd, LOG_DIR "/" ESCROW_NAME);
+	if (!node->is_adopted && logswitch_has_all() && agent.key == 0)
+		disk_remove(node->dir_fd, LOG_DIR "/" ESCROW_NAME);
 }
 
-static bool is_all_final(const struct supervisor *sup)
+static bool is_all_final(const struct node *node)
 {
-	for (uint32_t s = 0; s < sup->node.shards; s++) {
-		const struct log_words *log = read_words(sup, s);
+	for (uint32_t s = 0; s < node->shards; s++) {
+		const struct log_words *log = read_words(node, s);
 
 		if (log && log->stable != log->end)
 			return false;
@@ -338,25 +325,24 @@ static bool is_all_final(const struct supervisor *sup)
 	return true;
 }
 
-bool escrow_finish(struct supervisor *sup)
+bool escrow_finish(const struct node *node)
 {
-	struct escrow_agent *a = sup->escrow;
-
-	if (a->finish_ms == 0)
-		a->finish_ms = clock_mono_ms() + FINISH_MS;
-	if (is_idle(a) && !a->order.is_last && logswitch_has_all(sup) && !is_all_final(sup))
-		start(a, 0);
-	a->has_finished = is_idle(a) || clock_mono_ms() >= a->finish_ms;
-	return !a->has_finished;
+	if (agent.finish_ms == 0)
+		agent.finish_ms = clock_mono_ms() + FINISH_MS;
+	if (escrow_is_idle() && !agent.order.is_last && logswitch_has_all() && !is_all_final(node))
+		start(node, 0);
+	agent.has_finished = escrow_is_idle() || clock_mono_ms() >= agent.finish_ms;
+	return !agent.has_finished;
 }
 
-bool escrow_is_all_durable(const struct supervisor *sup)
+bool escrow_is_all_durable(const struct node *node)
 {
-	for (uint32_t s = 0; s < sup->node.shards; s++) {
-		const struct log_words *log = read_words(sup, s);
+	for (uint32_t s = 0; s < node->shards; s++) {
+		const struct log_words *log = read_words(node, s);
 
-		if (sup->worker[s].start.mode != START_WARM || !log || log->synced != log->end)
+		if (role_status(node, ROLE_WORKER, s).start_mode != START_WARM || !log ||
+		    log->synced != log->end)
 			return false;
 	}
-	return logswitch_has_all(sup) && (is_all_final(sup) || sup->escrow->has_saved_last);
+	return logswitch_has_all() && (is_all_final(node) || agent.has_saved_last);
 }

@@ -18,10 +18,8 @@
  *   left HOST PORT   A remembered master.
  *   followed         The server has had a replica since its promotion.
  *
- * Older releases know only a single line, and stop reading at a NUL. So one follows `partial`.
+ * Earlier releases wrote a NUL after `partial`.
  */
-#include "follower_file.h"
-
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
@@ -37,6 +35,8 @@
 #include "bulkhead/ipc/follower.h"
 #include "bulkhead/supervisor/fdstore.h"
 #include "bulkhead/supervisor/state_file.h"
+
+#include "jobs-local.h"
 
 #define FILE_NAME FOLLOWER_FILE_NAME
 
@@ -99,35 +99,35 @@ static void set_master(const char *master)
 	role.is_followed &= !master[0];
 }
 
-static void (*on_partial_noted)(struct supervisor *sup, bool is_recorded);
+static void (*on_partial_noted)(const struct node *node, bool is_recorded);
 
 static void on_saved(void *arg, int err)
 {
 	static bool is_failing;
-	void (*done)(struct supervisor *, bool) = on_partial_noted;
-	struct supervisor *sup = arg;
+	void (*done)(const struct node *, bool) = on_partial_noted;
+	const struct node *node = arg;
 
 	if (err != 0 && !is_failing)
-		log_error("cannot update %s/" FILE_NAME ": %s", sup->node.dir, strerror(-err));
+		log_error("cannot update %s/" FILE_NAME ": %s", node->dir, strerror(-err));
 	is_failing = err != 0;
 	on_partial_noted = NULL;
 	if (done)
-		done(sup, err == 0);
+		done(node, err == 0);
 }
 
 static struct state_file file = { .name = FILE_NAME,
 				  .what = "writing " FILE_NAME,
 				  .on_saved = on_saved };
 
-static void save(const struct supervisor *sup, bool is_partial)
+static void save(const struct node *node, bool is_partial)
 {
 	struct buf text = { 0 };
 
 	if (is_partial)
-		buf_append(&text, FOLLOWER_FILE_PARTIAL, sizeof(FOLLOWER_FILE_PARTIAL));
+		buf_append_str(&text, FOLLOWER_FILE_PARTIAL);
 	if (role.master[0])
 		buf_printf(&text, "from %s\n", role.master);
-	if (is_promoted() && !sup->node.settings.replicaof[0])
+	if (is_promoted() && !node->settings.replicaof[0])
 		buf_append_str(&text, "master\n");
 	for (unsigned i = 0; i < role.left_count; i++)
 		buf_printf(&text, "left %s\n", role.left[i]);
@@ -136,40 +136,40 @@ static void save(const struct supervisor *sup, bool is_partial)
 	state_file_take(&file, &text);
 }
 
-void follower_file_note_partial(const struct supervisor *sup,
-				void (*done)(struct supervisor *sup, bool is_recorded))
+void follower_file_note_partial(const struct node *node,
+				void (*done)(const struct node *node, bool is_recorded))
 {
 	on_partial_noted = done;
-	save(sup, true);
+	save(node, true);
 }
 
-void follower_file_note_master(const struct supervisor *sup)
+void follower_file_note_master(const struct node *node)
 {
-	if (sup->node.is_dir_read_only)
+	if (node->is_dir_read_only)
 		return;
 	on_partial_noted = NULL;
-	save(sup, sup->node.clock_page->follower.is_partial);
+	save(node, node->clock_page->follower.is_partial);
 }
 
-void follower_file_note_role(const struct supervisor *sup)
+void follower_file_note_role(const struct node *node)
 {
-	set_master(sup->node.settings.replicaof);
-	follower_file_note_master(sup);
+	set_master(node->settings.replicaof);
+	follower_file_note_master(node);
 }
 
 /* Returns true if a replica has changed what the file should say. One without a port, such as an
  * import, cannot be promoted. */
-static bool note_replicas(const struct supervisor *sup)
+static bool note_replicas(const struct node *node)
 {
 	const struct proxypage *pages[BH_PROXIES_MAX];
-	const struct feed_node node = { .proxies = pages, .proxy_count = sup->node.proxies };
+	const struct feed_node feed = { .proxies = pages, .proxy_count = node->proxies };
 	char address[FEED_HOST_MAX + sizeof(" 4294967295")];
 	struct feed_replica r;
 	bool has_changed = false;
 
-	for (uint32_t i = 0; i < sup->node.proxies; i++)
-		pages[i] = sup->node.proxy_page[i];
-	for (unsigned at = 0; feed_next_replica(&node, &at, &r);) {
+	for (uint32_t i = 0; i < node->proxies; i++)
+		pages[i] = node->proxy_page[i];
+	for (unsigned at = 0; feed_next_replica(&feed, &at, &r);) {
 		if (r.state < FEED_COPYING || r.port == 0)
 			continue;
 		snprintf(address, sizeof(address), "%s %u", r.host, r.port);
@@ -180,17 +180,17 @@ static bool note_replicas(const struct supervisor *sup)
 	return has_changed;
 }
 
-void follower_file_tick(const struct supervisor *sup)
+void follower_file_tick(const struct node *node)
 {
-	if (is_promoted() && note_replicas(sup))
-		follower_file_note_master(sup);
+	if (is_promoted() && note_replicas(node))
+		follower_file_note_master(node);
 }
 
-static void resume_sync(struct supervisor *sup, const char *from)
+static void resume_sync(struct node *node, const char *from)
 {
 	struct master_address master;
 
-	if (!replicaof_parse(from, &master) || cluster_mode(&sup->node.settings).is_member) {
+	if (!replicaof_parse(from, &master) || cluster_mode(&node->settings).is_member) {
 		log_warn("the data is incomplete, because a full sync from a master was "
 			 "interrupted. Clients get LOADING until another one completes, or "
 			 "REPLICAOF NO ONE accepts the data");
@@ -199,18 +199,18 @@ static void resume_sync(struct supervisor *sup, const char *from)
 	log_warn("the full sync from %s was interrupted, so the server stays its replica; "
 		 "REPLICAOF NO ONE accepts the incomplete data",
 		 from);
-	snprintf(sup->node.settings.replicaof, sizeof(sup->node.settings.replicaof), "%s", from);
+	snprintf(node->settings.replicaof, sizeof(node->settings.replicaof), "%s", from);
 }
 
 /* Fills `role` and the flags. A missing file is like an empty one. */
-static void read_file(const struct supervisor *sup, bool *ret_is_partial, bool *ret_was_master)
+static void read_file(const struct node *node, bool *ret_is_partial, bool *ret_was_master)
 {
 	struct buf text = { 0 };
 	const int err = io_read_file(FILE_NAME, FILE_BYTES_MAX, &text);
 	char *rest = NULL;
 
 	if (err != 0 && err != -ENOENT)
-		fatal(EX_IOERR, "cannot read %s/" FILE_NAME ": %s", sup->node.dir, strerror(-err));
+		fatal(EX_IOERR, "cannot read %s/" FILE_NAME ": %s", node->dir, strerror(-err));
 	for (size_t i = 0; i < text.len; i++) {
 		if (text.data[i] == '\0')
 			text.data[i] = '\n';
@@ -232,47 +232,47 @@ static void read_file(const struct supervisor *sup, bool *ret_is_partial, bool *
 }
 
 /* Applies the table above to a promoted server. Returns false if it must not connect. */
-static bool choose_role(struct supervisor *sup, bool was_master)
+static bool choose_role(struct node *node, bool was_master)
 {
-	const char *configured = sup->node.given_settings.replicaof;
+	const char *configured = node->given_settings.replicaof;
 	const bool is_remembered = find_left(configured) < role.left_count;
 
-	if (!(sup->node.is_adopted && was_master) && (!is_remembered || role.is_followed)) {
-		memcpy(sup->node.settings.replicaof, configured, ADDRESS_BYTES);
+	if (!(node->is_adopted && was_master) && (!is_remembered || role.is_followed)) {
+		memcpy(node->settings.replicaof, configured, ADDRESS_BYTES);
 		return !is_remembered;
 	}
 	log_warn("replicaof %s is ignored, because REPLICAOF has left that master; remove the "
 		 "setting, or run REPLICAOF %s to replace the data with the master's",
 		 configured, configured);
-	memset(sup->node.settings.replicaof, 0, ADDRESS_BYTES);
+	memset(node->settings.replicaof, 0, ADDRESS_BYTES);
 	return true;
 }
 
-bool follower_file_restore(struct supervisor *sup)
+bool follower_file_restore(struct node *node)
 {
-	const char *configured = sup->node.given_settings.replicaof;
-	char *master = sup->node.settings.replicaof;
-	const bool has_data = sup->node.is_adopted || sup->node.settings.appendonly || sup->loader;
+	const char *configured = node->given_settings.replicaof;
+	char *master = node->settings.replicaof;
+	const bool has_data = node->is_adopted || node->settings.appendonly || loader_is_pending();
 	bool is_partial, was_master, may_connect = true;
 
-	file.arg = sup;
-	read_file(sup, &is_partial, &was_master);
+	file.arg = (void *)node;
+	read_file(node, &is_partial, &was_master);
 	/* After a crash, `master` is what the last REPLICAOF has set. */
 	if (is_promoted() && has_data && configured[0] &&
 	    (!master[0] || strcmp(master, configured) == 0))
-		may_connect = choose_role(sup, was_master);
+		may_connect = choose_role(node, was_master);
 	else if (role.master[0] && fdstore_is_from_upgrade() &&
-		 !cluster_mode(&sup->node.settings).is_member)
+		 !cluster_mode(&node->settings).is_member)
 		memcpy(master, role.master, ADDRESS_BYTES);
 	/* An RDB file never holds half a dataset, so a master may start from one. */
-	is_partial &= master[0] || sup->node.is_adopted ||
-		      (sup->node.settings.appendonly && !sup->loader);
+	is_partial &= master[0] || node->is_adopted ||
+		      (node->settings.appendonly && !loader_is_pending());
 	if (is_partial && !master[0])
-		resume_sync(sup, role.master);
-	sup->node.clock_page->follower.is_partial = is_partial;
+		resume_sync(node, role.master);
+	node->clock_page->follower.is_partial = is_partial;
 	if (may_connect)
 		set_master(master);
 	if (master[0] || access(FILE_NAME, F_OK) == 0)
-		follower_file_note_master(sup);
+		follower_file_note_master(node);
 	return may_connect;
 }

@@ -1,5 +1,3 @@
-#include "loader_wal.h"
-
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -12,6 +10,8 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/log/file.h"
 #include "bulkhead/log/names.h"
+
+#include "jobs-local.h"
 
 #define STALE_PATH LOG_DIR "/stale"
 /* Holds its own inode number, which a copy does not have. */

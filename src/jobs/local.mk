@@ -1,69 +1,45 @@
 # jobs: background work on the data and its files. Part of bulkheadd.
 src_supervisor_libsupervisor_a_SOURCES += \
+	include/bulkhead/jobs/archiver.h \
+	include/bulkhead/jobs/clients.h \
+	include/bulkhead/jobs/cluster.h \
+	include/bulkhead/jobs/imports.h \
+	include/bulkhead/jobs/operations.h \
+	include/bulkhead/jobs/reshard.h \
+	include/bulkhead/jobs/saves.h \
+	include/bulkhead/jobs/wal.h \
 	src/jobs/archiver.c \
-	src/jobs/archiver.h \
 	src/jobs/balance/balancer.c \
-	src/jobs/balance/balancer.h \
 	src/jobs/balance/cpu_time.c \
-	src/jobs/balance/cpu_time.h \
 	src/jobs/balance/packing.c \
 	src/jobs/balance/packing.h \
-	src/jobs/cluster/cluster_command.c \
-	src/jobs/cluster/cluster_command.h \
 	src/jobs/cluster/former_names.c \
-	src/jobs/cluster/former_names.h \
 	src/jobs/cluster/import_lease.c \
-	src/jobs/cluster/import_lease.h \
 	src/jobs/cluster/member_file.c \
-	src/jobs/cluster/member_file.h \
 	src/jobs/cluster/registers.c \
-	src/jobs/cluster/registers.h \
 	src/jobs/cluster/rollback_file.c \
-	src/jobs/cluster/rollback_file.h \
 	src/jobs/cluster/sole_primary.c \
-	src/jobs/cluster/sole_primary.h \
 	src/jobs/cluster/unsent_files.c \
-	src/jobs/cluster/unsent_files.h \
 	src/jobs/escrow.c \
-	src/jobs/escrow.h \
 	src/jobs/exports.c \
-	src/jobs/exports.h \
 	src/jobs/follower.c \
-	src/jobs/follower.h \
 	src/jobs/follower_file.c \
-	src/jobs/follower_file.h \
+	src/jobs/jobs-local.h \
 	src/jobs/loader.c \
-	src/jobs/loader.h \
 	src/jobs/loader_wal.c \
-	src/jobs/loader_wal.h \
 	src/jobs/migrators.c \
-	src/jobs/migrators.h \
-	src/jobs/operations/conflicts.c \
-	src/jobs/operations/conflicts.h \
-	src/jobs/operations/operations.c \
-	src/jobs/operations/operations.def \
-	src/jobs/operations/operations.h \
+	src/jobs/operations.c \
 	src/jobs/relay.c \
-	src/jobs/relay.h \
 	src/jobs/reshard/builder.c \
 	src/jobs/reshard/checks.c \
 	src/jobs/reshard/reshard-local.h \
 	src/jobs/reshard/reshard.c \
-	src/jobs/reshard/reshard.h \
 	src/jobs/reshard/switch.c \
 	src/jobs/snapshot_files.c \
-	src/jobs/snapshot_files.h \
 	src/jobs/snapshots.c \
-	src/jobs/snapshots.h \
 	src/jobs/wal/damaged.c \
-	src/jobs/wal/damaged.h \
 	src/jobs/wal/kept_spills.c \
-	src/jobs/wal/kept_spills.h \
 	src/jobs/wal/logfiles.c \
-	src/jobs/wal/logfiles.h \
 	src/jobs/wal/logswitch.c \
-	src/jobs/wal/logswitch.h \
 	src/jobs/wal/logswitch_state.c \
-	src/jobs/wal/logswitch_state.h \
-	src/jobs/wal/restore.c \
-	src/jobs/wal/restore.h
+	src/jobs/wal/restore.c

@@ -1,5 +1,3 @@
-#include "snapshot_files.h"
-
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -16,21 +14,23 @@
 #include "bulkhead/log/names.h"
 #include "bulkhead/supervisor/disk.h"
 
+#include "jobs-local.h"
+
 struct snapshot_creation {
 	struct disk_job job;
-	struct supervisor *sup;
+	const struct node *node;
 	struct snapshot_files made;
 	struct snapshot_files *files; /* NULL: they are no longer wanted */
-	void (*done)(struct supervisor *sup, int err);
+	void (*done)(const struct node *node, int err);
 };
 
-const char *snapshot_files_where(const struct supervisor *sup, enum snapshot_place place)
+const char *snapshot_files_where(const struct node *node, enum snapshot_place place)
 {
 	const char *tmpdir = getenv("TMPDIR");
 
 	if (place == SNAPSHOT_IN_TMPDIR)
 		return tmpdir && tmpdir[0] == '/' ? tmpdir : "/var/tmp";
-	return place == SNAPSHOT_IN_MEMORY ? "memory" : sup->node.dir;
+	return place == SNAPSHOT_IN_MEMORY ? "memory" : node->dir;
 }
 
 /* The other places must not wait for the data directory's disk. */
@@ -39,23 +39,23 @@ static enum disk_queue queue_of(enum snapshot_place place)
 	return place == SNAPSHOT_IN_DATA_DIR ? DISK_DATA : DISK_CONFIG;
 }
 
-static void remove_names(const struct supervisor *sup, uint32_t count)
+static void remove_names(const struct node *node, uint32_t count)
 {
 	char name[LOG_NAME_BYTES];
 
 	for (uint32_t i = 0; i < count; i++) {
 		snapshot_file_name(name, i);
-		disk_remove(sup->node.dir_fd, name);
+		disk_remove(node->dir_fd, name);
 	}
 }
 
-void snapshot_files_remove_stale(const struct supervisor *sup)
+void snapshot_files_remove_stale(const struct node *node)
 {
-	remove_names(sup, BH_SHARDS_MAX);
+	remove_names(node, BH_SHARDS_MAX);
 }
 
 /* Only the last close of a file without a name takes time. */
-static void discard(const struct supervisor *sup, struct snapshot_files *files)
+static void discard(const struct node *node, struct snapshot_files *files)
 {
 	for (uint32_t i = 0; i < files->count; i++) {
 		if (files->place == SNAPSHOT_IN_DATA_DIR)
@@ -64,29 +64,29 @@ static void discard(const struct supervisor *sup, struct snapshot_files *files)
 			disk_release(queue_of(files->place), files->fd[i]);
 	}
 	if (files->place == SNAPSHOT_IN_DATA_DIR)
-		remove_names(sup, files->count);
+		remove_names(node, files->count);
 	files->count = 0;
 }
 
-void snapshot_files_close(const struct supervisor *sup, struct snapshot_files *files)
+void snapshot_files_close(const struct node *node, struct snapshot_files *files)
 {
 	if (files->creation) {
 		files->creation->files = NULL;
 		disk_cancel(files->creation);
 		files->creation = NULL;
 	}
-	discard(sup, files);
+	discard(node, files);
 }
 
 /* ---- on the disk thread --------------------------------------------------------------------- */
 
-static int create_in_tmpdir(const struct supervisor *sup)
+static int create_in_tmpdir(const struct node *node)
 {
 	char path[PATH_MAX];
 	int fd;
 
 	snprintf(path, sizeof(path), "%s/bulkhead-snapshot-XXXXXX",
-		 snapshot_files_where(sup, SNAPSHOT_IN_TMPDIR));
+		 snapshot_files_where(node, SNAPSHOT_IN_TMPDIR));
 	fd = mkostemp(path, O_CLOEXEC);
 	if (fd < 0)
 		return -errno;
@@ -95,20 +95,20 @@ static int create_in_tmpdir(const struct supervisor *sup)
 }
 
 /* Returns a descriptor or a negative errno. */
-static int create_one(const struct supervisor *sup, enum snapshot_place place, uint32_t shard)
+static int create_one(const struct node *node, enum snapshot_place place, uint32_t shard)
 {
 	char name[LOG_NAME_BYTES];
 	int fd;
 
 	if (place == SNAPSHOT_IN_TMPDIR)
-		return create_in_tmpdir(sup);
+		return create_in_tmpdir(node);
 	if (place == SNAPSHOT_IN_MEMORY) {
 		fd = memfd_create("bulkhead-snapshot", MFD_CLOEXEC);
 		return fd < 0 ? -errno : fd;
 	}
 	snapshot_file_name(name, shard);
-	(void)unlinkat(sup->node.dir_fd, name, 0);
-	return log_open_name(sup->node.dir_fd, name, O_RDWR | O_CREAT | O_EXCL);
+	(void)unlinkat(node->dir_fd, name, 0);
+	return log_open_name(node->dir_fd, name, O_RDWR | O_CREAT | O_EXCL);
 }
 
 /* A worker cannot be called back from a stalled disk, so this thread tries the disk first. The
@@ -124,8 +124,8 @@ static int create_all(struct disk_job *job)
 {
 	struct snapshot_creation *c = (struct snapshot_creation *)job;
 
-	while (c->made.count < c->sup->node.shards) {
-		const int fd = create_one(c->sup, c->made.place, c->made.count);
+	while (c->made.count < c->node->shards) {
+		const int fd = create_one(c->node, c->made.place, c->made.count);
 
 		if (fd < 0)
 			return fd;
@@ -141,10 +141,10 @@ static void on_created(struct disk_job *job, int err)
 	struct snapshot_creation *c = (struct snapshot_creation *)job;
 
 	if (err != 0 || !c->files)
-		discard(c->sup, &c->made);
+		discard(c->node, &c->made);
 	if (c->files) {
 		*c->files = c->made;
-		c->done(c->sup, err);
+		c->done(c->node, err);
 	}
 	mem_free(c);
 }
@@ -155,12 +155,12 @@ static void on_timeout(struct disk_job *job)
 
 	if (!c->files)
 		return;
-	snapshot_files_close(c->sup, c->files);
-	c->done(c->sup, -EBUSY);
+	snapshot_files_close(c->node, c->files);
+	c->done(c->node, -EBUSY);
 }
 
-void snapshot_files_create(struct supervisor *sup, struct snapshot_files *files,
-			   uint32_t timeout_ms, void (*done)(struct supervisor *sup, int err))
+void snapshot_files_create(const struct node *node, struct snapshot_files *files,
+			   uint32_t timeout_ms, void (*done)(const struct node *node, int err))
 {
 	struct snapshot_creation *c = mem_alloc(sizeof(*c));
 
@@ -170,7 +170,7 @@ void snapshot_files_create(struct supervisor *sup, struct snapshot_files *files,
 						  .timed_out = timeout_ms != 0 ? on_timeout : NULL,
 						  .timeout_ms = timeout_ms,
 						  .owner = c },
-					 .sup = sup,
+					 .node = node,
 					 .made.place = files->place,
 					 .files = files,
 					 .done = done };

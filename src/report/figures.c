@@ -5,9 +5,9 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/json.h"
+#include "bulkhead/jobs/cluster.h"
 #include "bulkhead/supervisor/cgroup.h"
 
-#include "cluster/sole_primary.h"
 #include "report-local.h"
 
 #ifndef PACKAGE_VERSION

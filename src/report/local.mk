@@ -20,7 +20,6 @@ src_supervisor_libsupervisor_a_SOURCES += \
 	src/report/metrics/key_families.h \
 	src/report/metrics/spans.c \
 	src/report/monitor.c \
-	src/report/monitor.h \
 	src/report/report-local.h \
 	src/report/search_report.c \
 	src/report/slot_report.c \

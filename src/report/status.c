@@ -5,16 +5,15 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/json.h"
+#include "bulkhead/jobs/archiver.h"
+#include "bulkhead/jobs/cluster.h"
+#include "bulkhead/jobs/imports.h"
+#include "bulkhead/jobs/reshard.h"
 #include "bulkhead/supervisor/cgroup.h"
 #include "bulkhead/supervisor/proc.h"
+#include "bulkhead/supervisor/service.h"
 
-#include "archiver.h"
-#include "cluster/sole_primary.h"
-#include "follower.h"
-#include "monitor.h"
-#include "relay.h"
 #include "report-local.h"
-#include "reshard/reshard.h"
 
 void format_age(uint64_t ms, char *dst, size_t size)
 {
@@ -49,7 +48,7 @@ static void text_memory(const struct node *node, struct buf *out)
 
 static void text_archive(const struct node *node, struct buf *out)
 {
-	const struct archive_report *r = archiver_report(supervisor_of(node));
+	const struct archive_report *r = archiver_report();
 	char age[32];
 
 	if (!r)
@@ -66,7 +65,7 @@ static void text_import(const struct node *node, struct buf *out)
 {
 	const uint32_t importers = node->clock_page->import.holders;
 
-	if (supervisor_of(node)->loader)
+	if (loader_is_pending())
 		buf_append_str(out, "loading Redis files: clients get LOADING\n");
 	if (importers > 0)
 		buf_printf(out, "import mode: keys do not expire while %u import%s running\n",
@@ -106,12 +105,12 @@ void status_text(const struct node *node, struct buf *out)
 	health_fini(&health);
 	if (node->is_adopted)
 		buf_append_str(out, "shared memory was taken over from the previous instance\n");
-	buf_printf(out, "role: %s\n", sole_primary_role(supervisor_of(node)));
+	buf_printf(out, "role: %s\n", sole_primary_role(node));
 	text_memory(node, out);
 	text_archive(node, out);
 	text_import(node, out);
-	reshard_status_text(supervisor_of(node), out);
-	follower_status_text(supervisor_of(node), out);
+	reshard_status_text(node, out);
+	follower_status_text(node, out);
 	colocate_hint_text(node, out);
 	buf_printf(out, "\n%-10s  %-8s  %8s  %10s  %-8s  %6s  %-5s  %s\n", "role", "state", "pid",
 		   "generation", "up", "deaths", "start", "note");
@@ -149,15 +148,15 @@ static void json_slot(struct buf *out, const struct node *node, const struct rol
 	json_end_object(out);
 }
 
-static void json_archive(struct buf *out, const struct node *node, const struct figures *figures)
+static void json_archive(struct buf *out, const struct figures *figures)
 {
-	const struct archive_report *r = archiver_report(supervisor_of(node));
+	const struct archive_report *r = archiver_report();
 
 	if (!r)
 		return;
 	json_begin_object(out, "archive");
 	figures_write_json(figures, "archive", out);
-	json_put_int(out, "pid", archiver_pid(supervisor_of(node)));
+	json_put_int(out, "pid", archiver_pid());
 	json_put_uint(out, "copied", r->copied);
 	json_put_uint(out, "failures", r->failures);
 	json_put_string(out, "failure", r->why);
@@ -188,10 +187,10 @@ void status_json(const struct node *node, struct buf *out)
 	health_write_json(&r.health, out);
 	health_fini(&r.health);
 	figures_write_object(&r.figures, "memory", out);
-	json_archive(out, node, &r.figures);
+	json_archive(out, &r.figures);
 	search_report_json(node, &r.figures, out);
-	reshard_status_json(supervisor_of(node), out);
-	follower_status_json(supervisor_of(node), out);
+	reshard_status_json(node, out);
+	follower_status_json(node, out);
 	colocate_hint_json(node, out);
 	json_listeners(out, node);
 	json_begin_array(out, "roles");
@@ -229,17 +228,9 @@ void status_ps(const struct node *node, struct buf *out)
 			ps_line(out, role_slot_name(slot->role, slot->index), slot->pid,
 				slot->generation);
 	}
-	if (supervisor_of(node)->dialer.child.pid > 0)
-		ps_line(out, "dialer", supervisor_of(node)->dialer.child.pid, 0);
-	if (relay_pid() > 0)
-		ps_line(out, "relay", relay_pid(), 0);
-	if (archiver_pid(supervisor_of(node)) > 0)
-		ps_line(out, "archiver", archiver_pid(supervisor_of(node)), 0);
-	if (follower_pid(supervisor_of(node)) > 0)
-		ps_line(out, "follower", follower_pid(supervisor_of(node)), 0);
-	for (enum monitor_mode mode = 0; mode < MONITOR_MODES; mode++) {
-		if (monitor_pid(mode) > 0)
-			ps_line(out, monitor_name(mode), monitor_pid(mode), 0);
+	for (const struct service *s = service_next(NULL); s; s = service_next(s)) {
+		if (service_row(s->id)->name)
+			ps_line(out, service_row(s->id)->name, s->pid, 0);
 	}
 }
 

@@ -9,6 +9,7 @@
 #include "process/handover.h"
 #include "process/launch.h"
 #include "process/restart.h"
+#include "shm/memory.h"
 
 static void on_init(struct slot *slot)
 {
@@ -49,6 +50,16 @@ static void on_stop(const struct node *node)
 	node_stop(supervisor_of(node));
 }
 
+static void set_exit_code(const struct node *node, int code)
+{
+	supervisor_of(node)->exit_code = code;
+}
+
+static void measure_memory(const struct node *node)
+{
+	memory_measure(supervisor_of(node));
+}
+
 static void retry_handshakes(const struct node *node)
 {
 	handshake_retry(supervisor_of(node));
@@ -70,7 +81,8 @@ static const struct node_hooks node_hooks = {
 	.stop = on_stop,
 	.loaded = node_loaded,
 	.helper_ended = node_helper_ended,
-	.switched = node_switched,
+	.set_exit_code = set_exit_code,
+	.measure_memory = measure_memory,
 	.retry_handshakes = retry_handshakes,
 	.resume_settings = resume_settings,
 	.change_settings = change_settings,
@@ -80,4 +92,5 @@ void hooks_install(struct supervisor *sup)
 {
 	sup->slot_hooks = &slot_hooks;
 	sup->node.hooks = &node_hooks;
+	sup->node.shard_hooks = &shard_hooks;
 }

@@ -22,4 +22,6 @@ struct slot_hooks {
 /* Must be called before roles_init(). */
 void hooks_install(struct supervisor *sup);
 
+extern const struct shard_hooks shard_hooks; /* process/shard_switch.c */
+
 #endif

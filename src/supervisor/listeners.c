@@ -132,7 +132,7 @@ static void store_new(struct supervisor *sup, struct kept *kept)
 	char name[STORE_NAME_MAX];
 	uint32_t free_name = 0;
 
-	if (nodepage_is_torn(sup))
+	if (nodepage_is_torn(&sup->node))
 		return;
 	for (uint32_t i = 0; i < sup->node.listeners; i++) {
 		if (sup->node.listener[i].is_kept)

@@ -17,8 +17,13 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	include/bulkhead/supervisor/inherit.h \
 	include/bulkhead/supervisor/node.h \
 	include/bulkhead/supervisor/notify.h \
+	include/bulkhead/supervisor/operation.h \
+	include/bulkhead/supervisor/operations.def \
 	include/bulkhead/supervisor/proc.h \
 	include/bulkhead/supervisor/roles.h \
+	include/bulkhead/supervisor/service.h \
+	include/bulkhead/supervisor/services.def \
+	include/bulkhead/supervisor/shards.h \
 	include/bulkhead/supervisor/state_file.h \
 	include/bulkhead/supervisor/superseded.h \
 	include/bulkhead/supervisor/task.h \
@@ -29,10 +34,14 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/admin/admin_commands.h \
 	src/supervisor/admin/audit_log.c \
 	src/supervisor/admin/audit_log.h \
+	src/supervisor/admin/cluster_command.c \
+	src/supervisor/admin/cluster_command.h \
 	src/supervisor/admin/member_commands.c \
 	src/supervisor/admin/member_commands.h \
 	src/supervisor/admin/member_requests.c \
 	src/supervisor/admin/member_requests.h \
+	src/supervisor/admin/operation_request.c \
+	src/supervisor/admin/operation_request.h \
 	src/supervisor/colocation.c \
 	src/supervisor/control/channel.c \
 	src/supervisor/control/handshake.c \
@@ -64,8 +73,6 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/node.c \
 	src/supervisor/node.h \
 	src/supervisor/process/cgroup.c \
-	src/supervisor/process/child.c \
-	src/supervisor/process/child.h \
 	src/supervisor/process/crashes.c \
 	src/supervisor/process/crashes.h \
 	src/supervisor/process/deaths.c \
@@ -91,11 +98,12 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/process/restart.h \
 	src/supervisor/process/roles.c \
 	src/supervisor/process/roles.h \
+	src/supervisor/process/service.c \
 	src/supervisor/process/shard_loss.c \
 	src/supervisor/process/shard_loss.h \
+	src/supervisor/process/shard_switch.c \
 	src/supervisor/process/shutdown.c \
 	src/supervisor/process/shutdown.h \
-	src/supervisor/process/spawn-local.h \
 	src/supervisor/process/spawn.c \
 	src/supervisor/process/spawn.h \
 	src/supervisor/process/ulimits.c \
@@ -103,6 +111,7 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/search/saved.h \
 	src/supervisor/search/search.c \
 	src/supervisor/search/search.h \
+	src/supervisor/services.c \
 	src/supervisor/shm/allowance.c \
 	src/supervisor/shm/allowance.h \
 	src/supervisor/shm/clock.c \
@@ -114,7 +123,6 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/shm/segments.c \
 	src/supervisor/shm/segments.h \
 	src/supervisor/shm/shard_set.c \
-	src/supervisor/shm/shard_set.h \
 	src/supervisor/shm/sync_loan.c \
 	src/supervisor/shm/sync_loan.h \
 	src/supervisor/shm/transient.c \
@@ -135,7 +143,6 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/upgrade/check.c \
 	src/supervisor/upgrade/check.h \
 	src/supervisor/upgrade/inherit.c \
-	src/supervisor/upgrade/state.h \
 	src/supervisor/upgrade/upgrade.c \
 	src/supervisor/upgrade/upgrade.h
 # Where an installed supervisor finds the programs of the roles.

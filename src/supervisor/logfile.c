@@ -8,8 +8,8 @@
 #include "bulkhead/base/logfile.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/supervisor/disk.h"
+#include "bulkhead/supervisor/service.h"
 
-#include "monitor.h"
 #include "systemd/unit.h"
 
 void logfile_guess_format(void)
@@ -72,7 +72,8 @@ static void on_checked(struct disk_job *job, int result)
 		return;
 	slots_each(slot, i, check.sup)
 		channel_send(&slot->channel, CONTROL_STDERR, "", 0, STDERR_FILENO);
-	monitor_restart();
+	for (enum service_id id = SERVICE_HTTP; id <= SERVICE_OTLP; id++)
+		service_restart(id, true); /* they inherit the new file */
 	log_info("reopened the log file %s", check.path);
 }
 

@@ -35,6 +35,10 @@
 #include "bulkhead/config/start.h"
 #include "bulkhead/ipc/admin.h"
 #include "bulkhead/ipc/region.h"
+#include "bulkhead/jobs/archiver.h"
+#include "bulkhead/jobs/cluster.h"
+#include "bulkhead/jobs/imports.h"
+#include "bulkhead/jobs/wal.h"
 #include "bulkhead/log/names.h"
 #include "bulkhead/supervisor/colocation.h"
 #include "bulkhead/supervisor/fdstore.h"
@@ -46,21 +50,12 @@
 #include "admin/admin.h"
 #include "admin/admin_commands.h"
 #include "admin/audit_log.h"
-#include "archiver.h"
-#include "cluster/member_file.h"
-#include "cluster/rollback_file.h"
-#include "cluster/unsent_files.h"
 #include "crossshard/tickets.h"
 #include "databases.h"
 #include "datadir.h"
-#include "escrow.h"
-#include "exports.h"
-#include "follower.h"
 #include "hooks.h"
 #include "listeners.h"
-#include "loader.h"
 #include "logfile.h"
-#include "monitor.h"
 #include "node.h"
 #include "process/crashes.h"
 #include "process/deaths.h"
@@ -69,20 +64,14 @@
 #include "process/programs.h"
 #include "process/roles.h"
 #include "process/spawn.h"
-#include "relay.h"
 #include "search/saved.h"
 #include "shm/clock.h"
 #include "shm/segments.h"
-#include "snapshots.h"
 #include "systemd/hold.h"
 #include "systemd/unit.h"
 #include "tasks.h"
 #include "upgrade/check.h"
 #include "upgrade/upgrade.h"
-#include "wal/kept_spills.h"
-#include "wal/logfiles.h"
-#include "wal/logswitch.h"
-#include "wal/restore.h"
 
 /* More descriptors than this help nobody, and some tools loop over all of them. */
 #define OPEN_FILES_MAX 1048576
@@ -134,7 +123,7 @@ static _Noreturn void check_only(struct supervisor *sup, enum options_mode mode)
 	certificates_open(&sup->node, s->dir);
 	if (mode == OPTIONS_CHECK_UPGRADE)
 		upgrade_check_finish(sup);
-	archiver_check(sup);
+	archiver_check(&sup->node);
 	printf("configuration is good: %d shards, %d proxies, port %d", s->shards, s->proxies,
 	       s->port);
 	if (s->is_auto[SETTING_ID_node_id])
@@ -165,7 +154,7 @@ static void open_memory(struct supervisor *sup)
 
 	handover_open(sup);
 	saved_indexes_adopt();
-	kept_spills_adopt(sup);
+	kept_spills_adopt(&sup->node);
 	segments_open(sup, handover_keeps_link);
 	if (sup->node.is_adopted)
 		clock_page_resume(sup->node.clock_page);
@@ -176,11 +165,11 @@ static void open_memory(struct supervisor *sup)
 	if (sup->node.is_adopted)
 		deaths_of_earlier_node(sup);
 	/* A new instance reuses the names of request segments, which stale ones would shadow. */
-	err = fdstore_discard(!sup->node.is_adopted && !nodepage_is_torn(sup));
-	if (err != 0 && !sup->node.is_adopted && !nodepage_is_torn(sup))
+	err = fdstore_discard(!sup->node.is_adopted && !nodepage_is_torn(&sup->node));
+	if (err != 0 && !sup->node.is_adopted && !nodepage_is_torn(&sup->node))
 		nodepage_tear(sup, "FDSTOREREMOVE", err);
-	if (!sup->loader)
-		nodepage_complete(sup);
+	if (!loader_is_pending())
+		nodepage_complete(&sup->node);
 }
 
 static void create_node(struct supervisor *sup)
@@ -196,7 +185,7 @@ static void create_node(struct supervisor *sup)
 	if (!sup->node.loop)
 		fatal(EX_OSERR, "libev finds no usable backend");
 	upgrade_adopt_children(sup);
-	spawn_locate(sup);
+	spawn_locate(&sup->node);
 	datadir_open(sup);
 	logfile_open(sup);
 	audit_log_open(sup);
@@ -204,20 +193,19 @@ static void create_node(struct supervisor *sup)
 	if (sup->node.settings.appendonly && !nodepage_is_kept())
 		log_refuse_unreadable(sup->node.dir_fd, sup->node.dir, EX_CANTCREAT);
 	certificates_open(&sup->node, sup->node.dir);
-	restore_install(sup);
+	restore_install(&sup->node);
 	datadir_mark_partial(sup);
 	databases_open(sup);
 	superseded_open(&sup->node);
 	colocation_open(&sup->node);
-	member_file_open(sup);
+	member_file_open(&sup->node);
 	users_default_open(&sup->node);
-	rollback_file_open(sup);
-	unsent_files_open();
+	rollback_file_open(&sup->node);
 	sup->node.is_adopted = nodepage_open(sup, logfiles_open);
 	if (!sup->node.is_adopted)
 		hold_end();
 	colocation_start(&sup->node);
-	member_file_begin_run(sup);
+	member_file_begin_run(&sup->node);
 	sup->node.shards = (uint32_t)sup->node.settings.shards;
 	superseded_start(&sup->node);
 	sup->node.proxies = (uint32_t)sup->node.settings.proxies;
@@ -226,22 +214,13 @@ static void create_node(struct supervisor *sup)
 	roles_init(sup);
 	admin_fd = fdstore_take(ADMIN_SOCKET_NAME);
 	open_memory(sup);
-	member_file_publish(sup);
-	logswitch_open(sup);
-	follower_open(sup);
+	member_file_publish(&sup->node);
+	logswitch_open(&sup->node);
+	follower_open(&sup->node);
 	replicated_users_open(&sup->node);
 	settings_sync_open(&sup->node);
 	admin_open(sup, admin_fd, admin_run);
-	exports_open(sup);
-	snapshots_open(sup);
-	escrow_open(sup);
 	tasks_open(&sup->node, task_rows, task_count);
-	monitor_open(sup);
-	relay_open(sup);
-	if (sup->loader)
-		loader_open(sup);
-	else
-		archiver_open(sup);
 	datadir_write_pid(sup);
 	unit_link_dir(sup);
 }
@@ -268,6 +247,7 @@ int main(int argc, char **argv, char **envp)
 	upgrade_retry_on_failure();
 	sup = mem_calloc(1, sizeof(*sup));
 	hooks_install(sup);
+	services_install(service_rows);
 	mode = options_parse(argc, argv, upgrade_check_begin);
 	raise_open_files();
 	load_settings(sup, mode);
@@ -278,12 +258,10 @@ int main(int argc, char **argv, char **envp)
 	programs_store();
 	code = node_run(sup);
 	programs_unstore();
-	if (escrow_is_all_durable(sup))
+	if (escrow_is_all_durable(&sup->node))
 		nodepage_note_saved(sup);
 	tasks_exit(&sup->node);
-	monitor_close();
 	listeners_close(sup);
-	loader_close(sup);
 	if ((code == 0 || code == ADMIN_EXIT_NOT_ARCHIVED) && sup->node.was_ready)
 		overrides_discard(&sup->node);
 	datadir_close(sup);

@@ -20,6 +20,11 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/config/changes.h"
 #include "bulkhead/config/members.h"
+#include "bulkhead/jobs/archiver.h"
+#include "bulkhead/jobs/cluster.h"
+#include "bulkhead/jobs/imports.h"
+#include "bulkhead/jobs/saves.h"
+#include "bulkhead/jobs/wal.h"
 #include "bulkhead/mesh/page.h"
 #include "bulkhead/base/log_queue.h"
 #include "bulkhead/base/proctitle.h"
@@ -28,47 +33,28 @@
 #include "bulkhead/supervisor/cgroup.h"
 #include "bulkhead/supervisor/disk.h"
 #include "bulkhead/supervisor/notify.h"
+#include "bulkhead/supervisor/service.h"
 #include "bulkhead/supervisor/task.h"
 
 #include "admin/admin.h"
 #include "admin/audit_log.h"
-#include "archiver.h"
-#include "balance/balancer.h"
-#include "cluster/cluster_command.h"
-#include "cluster/import_lease.h"
-#include "cluster/member_file.h"
-#include "cluster/registers.h"
-#include "cluster/sole_primary.h"
-#include "cluster/unsent_files.h"
+#include "admin/cluster_command.h"
 #include "control/handshake.h"
 #include "crossshard/publication.h"
 #include "crossshard/tickets.h"
 #include "databases.h"
-#include "escrow.h"
-#include "exports.h"
-#include "follower.h"
-#include "follower_file.h"
 #include "gossip/gossip.h"
 #include "listeners.h"
-#include "loader.h"
-#include "loader_wal.h"
 #include "logfile.h"
-#include "operations/operations.h"
 #include "process/heartbeat.h"
 #include "process/roles.h"
 #include "process/shard_loss.h"
 #include "process/shutdown.h"
-#include "relay.h"
 #include "search/saved.h"
 #include "search/search.h"
 #include "shm/clock.h"
 #include "shm/memory.h"
-#include "snapshots.h"
 #include "upgrade/upgrade.h"
-#include "wal/damaged.h"
-#include "wal/logfiles.h"
-#include "wal/logswitch.h"
-#include "wal/restore.h"
 
 /* How often and by how much a start that takes long asks systemd for patience. */
 enum { PATIENCE_EVERY_MS = 5000, PATIENCE_MS = 30000 };
@@ -112,12 +98,13 @@ static bool awaits_handover(struct supervisor *sup)
 /* Advances the work that follows the workers' end. Returns true while the stop must wait for it. */
 static bool awaits_last_jobs(struct supervisor *sup)
 {
-	if (!upgrade_keeps_memory(&sup->upgrade) && escrow_finish(sup))
+	if (!upgrade_keeps_memory(&sup->node.upgrade) && escrow_finish(&sup->node))
 		return true;
-	if (exports_finish(sup))
+	if (exports_finish(&sup->node))
 		return true;
 	/* After an upgrade the successor's archiver goes on. Others may replace the WAL. */
-	return !upgrade_is_for(&sup->upgrade, OPERATION_UPGRADE) && archiver_finish(sup);
+	return !upgrade_is_for(&sup->node.upgrade, OPERATION_UPGRADE) &&
+	       archiver_finish(&sup->node);
 }
 
 static void continue_stop(struct supervisor *sup)
@@ -126,13 +113,15 @@ static void continue_stop(struct supervisor *sup)
 		return;
 	if (!sup->are_proxies_stopping) {
 		/* Clients are served meanwhile, so the pause does not grow with the indexes. */
-		if (!sup->node.is_now && upgrade_is_stopping(&sup->upgrade) &&
+		if (!sup->node.is_now && upgrade_is_stopping(&sup->node.upgrade) &&
 		    saved_indexes_are_awaited(sup))
 			return;
-		if (upgrade_keeps_memory(&sup->upgrade))
-			sole_primary_begin_pause(sup);
+		if (upgrade_keeps_memory(&sup->node.upgrade))
+			sole_primary_begin_pause(&sup->node);
 		/* The relay's clients may still be owed replies by this node's proxies. */
-		if (!relay_stop(sup->node.is_now) || awaits_handover(sup))
+		if (sup->node.is_now)
+			service_kill(SERVICE_RELAY);
+		if (!service_stop(SERVICE_RELAY) || awaits_handover(sup))
 			return;
 		sup->are_proxies_stopping = true;
 		stop_all(sup->proxy, sup->node.proxies, SLOT_SHUTDOWN);
@@ -146,7 +135,8 @@ static void continue_stop(struct supervisor *sup)
 	}
 	if (!are_down(&sup->gossip, 1))
 		return;
-	if (!sup->node.is_now && !upgrade_is_stopping(&sup->upgrade) && snapshots_finish(sup))
+	if (!sup->node.is_now && !upgrade_is_stopping(&sup->node.upgrade) &&
+	    snapshots_finish(&sup->node))
 		return;
 	if (!sup->is_gossip_gone) {
 		sup->is_gossip_gone = true;
@@ -171,25 +161,26 @@ void node_stop(struct supervisor *sup)
 		return;
 	}
 	sup->node.is_stopping = true;
-	follower_file_tick(sup);
+	follower_file_tick(&sup->node);
 	operations_review(sup);
 	log_info("stopping: the proxies finish their requests first");
-	if (s->appendonly && !logswitch_has_all(sup) && !upgrade_is_stopping(&sup->upgrade))
+	if (s->appendonly && !logswitch_has_all() && !upgrade_is_stopping(&sup->node.upgrade))
 		log_warn("stopping before the first checkpoint is complete: the data is in "
 			 "memory only");
 	notify_send("%s\nEXTEND_TIMEOUT_USEC=%llu",
-		    upgrade_is_stopping(&sup->upgrade) ? "RELOADING=1\nSTATUS=Upgrading"
-						       : "STOPPING=1\nSTATUS=Stopping",
+		    upgrade_is_stopping(&sup->node.upgrade) ? "RELOADING=1\nSTATUS=Upgrading"
+							    : "STOPPING=1\nSTATUS=Stopping",
 		    (unsigned long long)longest_ms * 1000);
-	if (!upgrade_is_stopping(&sup->upgrade) || sup->upgrade.kind == OPERATION_NODE_RESTART) {
+	if (!upgrade_is_stopping(&sup->node.upgrade) ||
+	    sup->node.upgrade.kind == OPERATION_NODE_RESTART) {
 		const uint64_t now_ms = clock_mono_ms(),
 			       until_ms = sup->node.clock_page->shutdown.until_ms;
 
 		sup->node.clock_page->shutdown.is_final = true;
 		sup->handover_until_ms = (until_ms > now_ms ? until_ms : now_ms) + HANDOVER_MS;
 	}
-	if (upgrade_is_for(&sup->upgrade, OPERATION_UPGRADE) ||
-	    upgrade_is_for(&sup->upgrade, OPERATION_NODE_RESTART))
+	if (upgrade_is_for(&sup->node.upgrade, OPERATION_UPGRADE) ||
+	    upgrade_is_for(&sup->node.upgrade, OPERATION_NODE_RESTART))
 		saved_indexes_ask(sup, SAVE_FOR_UPGRADE);
 	continue_stop(sup);
 }
@@ -246,7 +237,7 @@ static void become_ready(struct supervisor *sup)
 	sup->node.was_ready = true;
 	memory_measure(sup); /* the last one may be older than the processes */
 	sup->node.clock_page->start.ready_mono_ms = clock_mono_ms();
-	escrow_discharge(sup);
+	escrow_discharge(&sup->node);
 	if (up == all)
 		databases_loaded(sup);
 	node_describe(&sup->node, text, sizeof(text));
@@ -274,7 +265,7 @@ static bool is_startup_complete(struct supervisor *sup)
 		    !(slot->role == ROLE_WORKER && sup->node.is_adopted && has_failed))
 			return false;
 	}
-	return !sup->loader;
+	return !loader_is_pending();
 }
 
 static void report_status(struct supervisor *sup)
@@ -293,8 +284,8 @@ void node_loaded(const struct node *node)
 {
 	struct supervisor *sup = supervisor_of(node);
 
-	archiver_open(sup);
-	snapshots_loaded(sup);
+	archiver_open(&sup->node);
+	snapshots_loaded(&sup->node);
 	if (is_startup_complete(sup))
 		become_ready(sup);
 }
@@ -337,14 +328,14 @@ void node_slot_changed(struct slot *slot)
 	if (!role_is_essential(slot->role) || is_switching_shards(&sup->node))
 		return;
 	if (!sup->node.was_ready && !sup->node.is_adopted && slot->policy.state == SLOT_HELD &&
-	    !damaged_awaits_repair(slot)) {
+	    !(slot->role == ROLE_WORKER && damaged_awaits_repair(&sup->node, slot->index))) {
 		log_error("the node cannot start: %s failed to start", slot_name(slot));
 		sup->exit_code = EX_CONFIG;
 		node_stop(sup);
 		return;
 	}
 	if (slot->role == ROLE_WORKER && !policy_is_live(slot->policy.state))
-		escrow_stand_in(sup);
+		escrow_stand_in(&sup->node);
 	report_status(sup);
 }
 
@@ -358,7 +349,8 @@ static void ask_for_patience(struct supervisor *sup)
 	if (now_ms - sup->patience_ms < PATIENCE_EVERY_MS)
 		return;
 	if (is_shutting_down(&sup->node) && !disk_stall(&stalled_ms) &&
-	    (exports_pid(sup) != 0 || snapshots_are_busy(sup) || archiver_is_finishing(sup))) {
+	    (service_pid(SERVICE_EXPORTER) != 0 || snapshots_are_busy() ||
+	     archiver_is_finishing())) {
 		sup->patience_ms = now_ms;
 		notify_send("EXTEND_TIMEOUT_USEC=%d", PATIENCE_MS * 1000);
 	}
@@ -372,7 +364,7 @@ static void ask_for_patience(struct supervisor *sup)
 	}
 	slots_each(slot, i, sup)
 	{
-		if ((slot->policy.state == SLOT_LOADING || sup->loader) &&
+		if ((slot->policy.state == SLOT_LOADING || loader_is_pending()) &&
 		    slot->still_ms < PATIENCE_EVERY_MS) {
 			notify_send("EXTEND_TIMEOUT_USEC=%d", PATIENCE_MS * 1000);
 			return;
@@ -399,7 +391,6 @@ static void on_tick(struct ev_loop *loop, ev_timer *w, int events)
 		settings_sync_follow_machine();
 	memory_measure(sup);
 	heartbeat_tick(sup, elapsed_ms);
-	balancer_tick(sup, elapsed_ms);
 	publication_tick(sup, elapsed_ms);
 	tickets_tick(sup);
 	handshake_retry(sup);
@@ -407,31 +398,15 @@ static void on_tick(struct ev_loop *loop, ev_timer *w, int events)
 	search_reconcile(sup);
 	disk_tick(elapsed_ms < 2 * TICK_MS ? elapsed_ms : 2 * TICK_MS);
 	audit_log_flush();
-	unsent_files_tick();
-	follower_file_tick(sup);
 	cluster_command_tick(sup);
 	settings_sync_tick(&sup->node);
 	if (sup->node.has_gossip) {
 		if (users_default_needs_restart(&sup->node))
 			upgrade_adopt_local_users(sup);
 		profile_tick(&sup->node);
-		import_lease_review(sup);
-		registers_tick(sup);
 	}
-	relay_tick(sup);
 	if (sup->node.is_stopping && !sup->are_proxies_stopping)
 		continue_stop(sup);
-	if (sup->loader && count_up(sup) == sup->node.proxies + sup->node.shards)
-		loader_start(sup);
-	if (count_up(sup) == sup->node.proxies + sup->node.shards)
-		follower_turn(sup, sup->node.is_changing_settings);
-	logfiles_tick(sup);
-	damaged_tick(sup);
-	logswitch_turn(sup);
-	if (!is_switching_shards(&sup->node)) {
-		escrow_turn(sup);
-		snapshots_turn(sup);
-	}
 	tasks_tick(&sup->node);
 	logfile_tick(sup);
 	shutdown_tick(sup);
@@ -540,10 +515,10 @@ int node_run(struct supervisor *sup)
 	ev_run(sup->node.loop, 0);
 	disk_stop();
 	log_queue_stop();
-	gossip_stop_dialer(sup);
+	service_kill(SERVICE_DIALER);
 	upgrade_exec(sup);
 	early_exit_finish();
-	const char *warning = archiver_close(sup);
+	const char *warning = archiver_close();
 
 	if (warning && sup->node.was_ready && sup->exit_code == 0)
 		sup->exit_code = ADMIN_EXIT_NOT_ARCHIVED;

@@ -11,18 +11,19 @@
 #ifndef BULKHEAD_SUPERVISOR_SUPERVISOR_H
 #define BULKHEAD_SUPERVISOR_SUPERVISOR_H
 
+#include <signal.h>
+
 #include "bulkhead/base/list.h"
 #include "bulkhead/base/rand.h"
 #include "bulkhead/supervisor/channel.h"
+#include "bulkhead/supervisor/shards.h"
 #include "bulkhead/supervisor/task.h"
 
 #include "crossshard/publication.h"
 #include "hooks.h"
-#include "process/child.h"
 #include "process/early_exit.h"
 #include "process/policy.h"
 #include "shm/nodepage.h"
-#include "upgrade/state.h"
 
 enum {
 	HELLO_MS = 10000,    /* exec to HELLO */
@@ -47,9 +48,6 @@ struct slot {
 	int pidfd;
 	ev_io death;
 	struct early_exit early_exit;
-	/* A copy of the descriptor by which the worker locks its WAL directory; -1: none. It stays
-	 * open for the successor. */
-	int wal_lock;
 	struct channel channel;
 	/* It has its segments and GO: whatever changes from now on must reach it as a message. */
 	bool is_granted;
@@ -58,7 +56,6 @@ struct slot {
 	uint64_t spawned_ns, granted_ns, ready_ns; /* monotonic; 0: not yet */
 	struct control_shard_state announced; /* what proxies were told last about this worker */
 	uint32_t log;               /* number of the log that this worker writes; 0: none */
-	bool awaits_base;           /* it is told when its new log counts */
 	bool is_wait_reported;      /* handshake.c: the log says that its start waits */
 	uint32_t gossip_generation; /* to which this worker has a socket; 0: none */
 	uint32_t search_generation; /* likewise, also of a proxy */
@@ -92,14 +89,6 @@ struct slot {
 	uint32_t deaths;      /* unexpected ones */
 	uint64_t keys, bytes; /* from READY */
 	char reason[SLOT_REASON_MAX]; /* how the last process ended, for people */
-};
-
-/* Descriptors of one shard; the second of each pair can only be mapped read-only. */
-struct shard_segments {
-	int arena, arena_ro;
-	int page, page_ro;
-	int replies, replies_ro;
-	int bell;
 };
 
 /* The request segment of one generation of a proxy slot, until every shard has drained it. */
@@ -137,38 +126,8 @@ struct segments {
 enum memory_state { MEMORY_EASY, MEMORY_TIGHT, MEMORY_FULL };
 enum { MEMORY_TIGHT_UNTIL = 85, MEMORY_FULL_UNTIL = 95 };
 
-/* Whether there is a log: logswitch.h. */
-enum logswitch_state {
-	LOGSWITCH_OFF,
-	LOGSWITCH_BEGINS,
-	LOGSWITCH_WHOLE,
-	LOGSWITCH_ENDS,
-	LOGSWITCH_ABANDONED,
-};
-struct logswitch {
-	uint32_t number; /* of the last log that was begun */
-	enum logswitch_state state;
-	uint64_t saved;   /* BEGINS: set of shards whose first checkpoint is on the disk */
-	bool is_busy;     /* the disk is working on the next state */
-	int error;        /* BEGINS: errno that ends it; 0: none */
-	bool is_set_back; /* because of that, the setting is on its way to no */
-};
-
-/* gossip.c: the process that opens connections for one gossip generation. */
-struct dialer {
-	struct child child;
-	uint64_t started_ms;
-	uint32_t gossip_generation;
-};
-
-struct crash_log;    /* crashes.c */
-struct admin;        /* admin.c */
-struct exports;      /* exports.c */
-struct snapshots;    /* snapshots.c */
-struct archiver;     /* archiver.c */
-struct escrow_agent; /* escrow.c */
-struct follower;     /* follower.c */
-struct loader;       /* loader.c */
+struct crash_log; /* crashes.c */
+struct admin;     /* admin.c */
 
 struct supervisor {
 	struct node node;
@@ -185,23 +144,13 @@ struct supervisor {
 	int admin_listener[SETTINGS_ADDRS_MAX]; /* of admin-port */
 
 	struct slot gossip;
-	struct dialer dialer;
 	uint32_t peer_listeners;
 	int peer_listener[SETTINGS_ADDRS_MAX];
 
 	struct slot search;
 
-	struct logswitch log;
-	struct upgrade_state upgrade;
 	struct crash_log *crashes;
 	struct admin *admin;
-	struct exports *exports;
-	struct snapshots *snapshots;
-	struct escrow_agent *escrow;
-	struct loader *loader; /* NULL: no Redis files are left to load */
-	struct follower *follower;
-	struct archiver *archiver; /* NULL: there is no archive */
-	unsigned migrators;        /* that run: migrators.c */
 
 	bool has_notified;          /* systemd of node.was_ready */
 	uint64_t handover_until_ms; /* a stop waits so long for other nodes to become primary */

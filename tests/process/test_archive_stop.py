@@ -117,7 +117,8 @@ def test_a_restore_warns_of_a_newer_timeline_without_a_restore_point(make_cluste
     store.before_request = refuse_checkpoints
     after_reshard(node)
     assert WARNING in stop(node)
-    assert "history 2 is newer" in restore(BUCKET, tmp_path / "restored", "--endpoint", store.url, environment=STRICT_KEYS)
+    said = restore(BUCKET, tmp_path / "restored", "--endpoint", store.url, environment=STRICT_KEYS)
+    assert re.search("history [23] is newer", said)  # 3 if an archiver had begun one before the stop
 
 
 def test_the_users_do_not_hold_back_the_wal(make_mesh, store):

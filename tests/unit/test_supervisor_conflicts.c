@@ -1,5 +1,6 @@
 /* Walks all pairs of operations.def, and compares them with what each operation needs and ends. */
-#include "operations/conflicts.h"
+
+#include "bulkhead/jobs/operations.h"
 
 #include "test_base.h"
 

@@ -74,7 +74,7 @@ static const struct cell expected[SLOT_STATES][SLOT_EVENTS] = {
 			NONE,
 			NONE,
 			{ SLOT_DOWN, "0" },
-			{ SLOT_DOWN, "0" } },
+			{ SLOT_DOWN, "0" }, NONE },
 	[SLOT_STARTING] = { NONE,
 			    { SLOT_BACKOFF, "b" },
 			    { SLOT_LOADING, "G0" },
@@ -92,7 +92,7 @@ static const struct cell expected[SLOT_STATES][SLOT_EVENTS] = {
 			    { SLOT_STOPPING, "Kk" },
 			    { SLOT_STOPPING, "Kk" },
 			    { SLOT_STOPPING, "Kk" },
-			    { SLOT_STOPPING, "Kk" } },
+			    { SLOT_STOPPING, "Kk" }, { SLOT_DOWN, "0" } },
 	[SLOT_LOADING] = { NONE,
 			   NONE,
 			   NONE,
@@ -110,7 +110,7 @@ static const struct cell expected[SLOT_STATES][SLOT_EVENTS] = {
 			   { SLOT_DRAINING, "Qq" },
 			   { SLOT_STOPPING, "Kk" },
 			   { SLOT_DRAINING, "Qx" },
-			   { SLOT_STOPPING, "Kk" } },
+			   { SLOT_STOPPING, "Kk" }, NONE },
 	[SLOT_UP] = { NONE,
 		      NONE,
 		      NONE,
@@ -128,7 +128,7 @@ static const struct cell expected[SLOT_STATES][SLOT_EVENTS] = {
 		      { SLOT_DRAINING, "Qq" },
 		      { SLOT_STOPPING, "Kk" },
 		      { SLOT_DRAINING, "Qx" },
-		      { SLOT_STOPPING, "Kk" } },
+		      { SLOT_STOPPING, "Kk" }, NONE },
 	[SLOT_DRAINING] = { NONE,
 			    NONE,
 			    NONE,
@@ -146,7 +146,7 @@ static const struct cell expected[SLOT_STATES][SLOT_EVENTS] = {
 			    NONE,
 			    { SLOT_STOPPING, "Kk" },
 			    { SLOT_DRAINING, "x" },
-			    { SLOT_STOPPING, "Kk" } },
+			    { SLOT_STOPPING, "Kk" }, NONE },
 	[SLOT_STOPPING] = { NONE,
 			    NONE,
 			    NONE,
@@ -164,7 +164,7 @@ static const struct cell expected[SLOT_STATES][SLOT_EVENTS] = {
 			    NONE,
 			    { SLOT_STOPPING, "Kk" },
 			    { SLOT_STOPPING, "=" },
-			    { SLOT_STOPPING, "Kk" } },
+			    { SLOT_STOPPING, "Kk" }, NONE },
 	[SLOT_BACKOFF] = { NONE,
 			   NONE,
 			   NONE,
@@ -182,7 +182,7 @@ static const struct cell expected[SLOT_STATES][SLOT_EVENTS] = {
 			   { SLOT_STARTING, "Sh" },
 			   { SLOT_STARTING, "Sh" },
 			   { SLOT_DOWN, "0" },
-			   { SLOT_DOWN, "0" } },
+			   { SLOT_DOWN, "0" }, NONE },
 	[SLOT_HELD] = { NONE,
 			NONE,
 			NONE,
@@ -200,7 +200,7 @@ static const struct cell expected[SLOT_STATES][SLOT_EVENTS] = {
 			{ SLOT_STARTING, "Sh" },
 			{ SLOT_STARTING, "Sh" },
 			{ SLOT_DOWN, "0" },
-			{ SLOT_DOWN, "0" } },
+			{ SLOT_DOWN, "0" }, NONE },
 };
 
 /* A step in the letters of the table. */
@@ -393,6 +393,22 @@ START_TEST(a_refused_fork_is_never_retried_at_once)
 }
 END_TEST
 
+START_TEST(a_service_may_limit_its_backoff)
+{
+	const struct policy_limits capped = { .backoff_max_ms = 3000 };
+	struct policy p = policy_in(SLOT_STARTING);
+	uint32_t longest_ms = 0;
+
+	for (int i = 0; i < 20; i++) {
+		const uint32_t ms = policy_next(&p, SLOT_SPAWN_FAILED, &capped, NOW_MS, 0).timer_ms;
+
+		longest_ms = ms > longest_ms ? ms : longest_ms;
+		policy_next(&p, SLOT_TIMER, &capped, NOW_MS, 0);
+	}
+	ck_assert_uint_eq(longest_ms, 3000);
+}
+END_TEST
+
 /* ---- random lives
  * ------------------------------------------------------------------------------ */
 
@@ -479,7 +495,7 @@ static bool is_possible(const struct world *w, enum slot_event event)
 		return w->lives;
 	if (event == SLOT_TIMER)
 		return w->is_armed;
-	if (event == SLOT_SPAWN_FAILED)
+	if (event == SLOT_SPAWN_FAILED || event == SLOT_UNWANTED)
 		return false; /* reported while the spawn is performed: see live_once() */
 	return true;
 }
@@ -684,6 +700,7 @@ int main(void)
 	tcase_add_test(tc, kills_have_credit);
 	tcase_add_test(tc, credit_keeps_fractions);
 	tcase_add_test(tc, a_refused_fork_is_never_retried_at_once);
+	tcase_add_test(tc, a_service_may_limit_its_backoff);
 	tcase_add_test(tc, random_lives_keep_the_promises);
 	tcase_add_test(tc, start_mode_of_the_successor);
 	tcase_add_test(tc, stalled_worker_is_warm_and_skips_its_request);

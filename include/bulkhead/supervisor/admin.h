@@ -8,6 +8,7 @@
 #include "bulkhead/ipc/audit.h"
 
 struct admin_client;
+struct node;
 
 /* A client may go away whenever the event loop runs, so a command that answers later keeps the id
  * instead of the pointer. Ids begin at 1 and are never reused. */
@@ -30,6 +31,9 @@ void admin_reload_done(uint64_t client, const char *error, const struct buf *war
 
 /* The same for another change of the settings. */
 void admin_change_done(uint64_t client, const char *error);
+
+/* Returns the set of operations (operation.h) that run for clients. */
+uint32_t admin_operations(const struct node *node);
 
 /* Records an event of this process in the audit log, if there is one, with the present time. */
 void audit_log_add(struct audit_event *event);

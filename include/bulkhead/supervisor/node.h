@@ -19,6 +19,7 @@
 #include "bulkhead/ipc/limits.h"
 #include "bulkhead/ipc/proxypage.h"
 #include "bulkhead/mesh/page.h"
+#include "bulkhead/supervisor/operation.h"
 
 #if defined(HEADER_SSL_H) || defined(OPENSSL_SSL_H) || defined(lua_h)
 #error "the supervisor must not contain OpenSSL or Lua"
@@ -27,6 +28,7 @@
 enum { TICK_MS = 200 };
 
 struct node;
+struct shard_hooks;
 struct shardpage;
 
 enum {
@@ -60,8 +62,10 @@ struct node_hooks {
 	void (*loaded)(const struct node *node);
 	/* Reports that a job has ended for which a stop may be waiting. */
 	void (*helper_ended)(const struct node *node);
-	/* Reports that a reshard has ended its pause, with the new shards or the old ones. */
-	void (*switched)(const struct node *node);
+	/* Sets the exit code of the stop to come. */
+	void (*set_exit_code)(const struct node *node, int code);
+	/* Brings the memory figures of the clock page up to date. */
+	void (*measure_memory)(const struct node *node);
 	/* Sends GO to the processes that need not wait any longer. */
 	void (*retry_handshakes)(const struct node *node);
 	/* Continues the change of settings that a job has delayed. */
@@ -73,8 +77,9 @@ struct node_hooks {
 struct node {
 	struct ev_loop *loop;
 	const struct node_hooks *hooks;
-	uint64_t started_ms; /* monotonic */
-	uint32_t tick_ms;    /* between the last two ticks; more than TICK_MS under load */
+	const struct shard_hooks *shard_hooks; /* shards.h */
+	uint64_t started_ms;                   /* monotonic */
+	uint32_t tick_ms; /* between the last two ticks; more than TICK_MS under load */
 
 	/* In force: every live proxy and worker has acknowledged them. Once processes run, only
 	 * src/config changes them. */
@@ -114,6 +119,7 @@ struct node {
 	bool has_reshard;    /* one is running */
 	bool is_stopping;
 	bool is_now; /* the stop waits for nobody */
+	struct upgrade_state upgrade;
 };
 
 /* Returns the header of a shard's page, or a page of zeros while that cannot be mapped. The pointer

@@ -42,14 +42,15 @@ struct role_status {
 	enum heartbeat_state heartbeat; /* as of the last tick */
 	uint32_t still_ms;              /* since the last heartbeat */
 	uint64_t spawned_ns, ready_ns;  /* monotonic; 0: not yet */
-	uint32_t deaths;                /* unexpected ones */
-	uint32_t log;                   /* number of the WAL that this worker writes; 0: none */
-	bool has_predecessor;           /* another process has run in this slot */
-	bool is_closing;                /* it is not to be restarted */
-	enum start_mode start_mode;     /* of a worker */
-	uint64_t keys, bytes;           /* that a worker had when it became ready */
-	uint64_t stale_messages;        /* dropped because they were of another generation */
-	uint32_t request_segments;      /* a proxy's own, and those of undrained predecessors */
+	bool has_stuck;  /* a dead predecessor waits for a disk, and may still change its files */
+	uint32_t deaths; /* unexpected ones */
+	uint32_t log;    /* number of the WAL that this worker writes; 0: none */
+	bool has_predecessor;       /* another process has run in this slot */
+	bool is_closing;            /* it is not to be restarted */
+	enum start_mode start_mode; /* of a worker */
+	uint64_t keys, bytes;       /* that a worker had when it became ready */
+	uint64_t stale_messages;    /* dropped because they were of another generation */
+	uint32_t request_segments;  /* a proxy's own, and those of undrained predecessors */
 	const struct crashpage *crashpage;
 	const char *reason; /* how the last process ended, for people; may be empty */
 };
@@ -67,6 +68,20 @@ int shard_wal_error(const struct node *node, uint32_t shard);
 
 /* Returns "worker 3", in a static buffer that the next call overwrites. */
 const char *role_slot_name(enum role role, uint32_t index);
+
+/* Returns true if all slots of the role are in that state, or the node has none. */
+bool roles_are(const struct node *node, enum role role, enum slot_state state);
+/* Returns true if all proxies and workers are up. */
+bool roles_are_serving(const struct node *node);
+
+/* For a sender that must know what is queued. */
+struct channel *role_channel(const struct node *node, enum role role, uint32_t index);
+/* Wakes a worker or gossip, so that it looks at the clock page. */
+void role_wake(const struct node *node, enum role role, uint32_t index);
+/* Restarts a worker in order. With `is_cold`, its successor loads the shard from the files. */
+void worker_restart(const struct node *node, uint32_t shard, bool is_cold);
+/* Tells the proxies of the shards whose state has changed. */
+void roles_announce_shards(const struct node *node);
 
 /* Sends or queues a message, or drops it if the slot has no process. `fd` is -1 or stays the
  * caller's. */

@@ -1,14 +1,12 @@
 /* No client depends on this file: without a plan the proxies still accept connections, and one
  * whose message is dropped stays where it was. A proxypage that lies only causes needless moves. */
-#include "balance/balancer.h"
-
 #include <string.h>
 #include <sys/param.h>
 
 #include "bulkhead/base/machine.h"
 
-#include "balance/cpu_time.h"
 #include "balance/packing.h"
+#include "jobs-local.h"
 
 enum {
 	SAMPLE_MS_MIN = 150, /* the kernel reports idle time in steps of 10 ms */
@@ -23,14 +21,16 @@ static struct {
 	uint64_t proxy_us[BH_PROXIES_MAX], polled_us[BH_PROXIES_MAX], node_us, idle_us;
 } state;
 
-static bool is_up(const struct slot *proxy)
+static bool is_up(const struct node *node, uint32_t index)
 {
-	return proxy->policy.state == SLOT_UP && !proxy->is_frozen && !proxy->is_warned;
+	const struct role_status proxy = role_status(node, ROLE_PROXY, index);
+
+	return proxy.state == SLOT_UP && proxy.heartbeat == HEARTBEAT_OK;
 }
 
-static bool is_wanted(const struct supervisor *sup)
+static bool is_wanted(const struct node *node)
 {
-	return sup->node.proxies > 1 && sup->node.settings.proxy_balance != PROXY_BALANCE_SPREAD;
+	return node->proxies > 1 && node->settings.proxy_balance != PROXY_BALANCE_SPREAD;
 }
 
 static uint32_t cpus(void)
@@ -52,46 +52,46 @@ static uint32_t rate(uint64_t *last_us, uint64_t now_us)
 }
 
 /* Under a cgroup's quota, the host has idle CPUs that the node may not use. */
-static uint32_t measure_spare_cpu(struct supervisor *sup)
+static uint32_t measure_spare_cpu(const struct node *node)
 {
 	const uint32_t quota = cpus() * BALANCE_ALL;
 	const uint32_t idle = rate(&state.idle_us, cpu_time_idle_us());
 	uint64_t node_us = 0;
-	struct slot *slot;
+	struct role_status slot;
 
-	slots_each(slot, i, sup)
+	roles_each(slot, i, node)
 	{
-		node_us += cpu_time_used_us(slot->pid);
+		node_us += cpu_time_used_us(slot.pid);
 	}
 	const uint32_t used = rate(&state.node_us, node_us), left = quota - MIN(quota, used);
 
 	return state.idle_us != 0 ? MIN(idle, left) : left;
 }
 
-static struct packing_proxy measure_proxy(const struct slot *proxy)
+static struct packing_proxy measure_proxy(const struct node *node, uint32_t i)
 {
-	const uint32_t i = proxy->index;
-	const struct proxypage *page = proxy->sup->node.proxy_page[i];
-	const uint32_t used = rate(&state.proxy_us[i], cpu_time_used_us(proxy->pid));
+	const struct proxypage *page = node->proxy_page[i];
+	const uint32_t used =
+		rate(&state.proxy_us[i], cpu_time_used_us(role_status(node, ROLE_PROXY, i).pid));
 	const uint32_t polled = rate(&state.polled_us[i], page->balance.polled_ns / 1000);
 
-	return (struct packing_proxy){ .is_up = is_up(proxy),
+	return (struct packing_proxy){ .is_up = is_up(node, i),
 				       .has_clients = page->stats.connected_clients > 0,
 				       .has_room = page->balance.flags & BALANCE_TAKES_MOVED,
 				       .load = used - MIN(used, polled) };
 }
 
-static void measure(struct supervisor *sup, struct packing_sample *ret)
+static void measure(const struct node *node, struct packing_sample *ret)
 {
 	uint32_t load = 0;
 
 	*ret = (struct packing_sample){ .elapsed_ms = state.elapsed_ms };
-	for (uint32_t i = 0; i < sup->node.proxies; i++) {
-		ret->proxy[i] = measure_proxy(&sup->proxy[i]);
+	for (uint32_t i = 0; i < node->proxies; i++) {
+		ret->proxy[i] = measure_proxy(node, i);
 		load += ret->proxy[i].load;
 	}
 	if (load > PACKING_LIGHT_LOAD)
-		ret->spare_cpu = measure_spare_cpu(sup);
+		ret->spare_cpu = measure_spare_cpu(node);
 	else
 		state.idle_us = state.node_us = 0;
 	state.elapsed_ms = 0;
@@ -100,68 +100,67 @@ static void measure(struct supervisor *sup, struct packing_sample *ret)
 /* ---- telling ---- */
 
 /* Wakes only the proxies that have an order or an outdated plan. */
-static void announce(struct supervisor *sup, const struct balance_order orders[BH_PROXIES_MAX])
+static void announce(const struct node *node, const struct balance_order orders[BH_PROXIES_MAX])
 {
 	struct control_balance plan = { .width = MAX(state.packing.width, 1) };
 
 	plan.pool_width = MAX(plan.width, cpus() / CPUS_PER_POOL_PROXY);
-	for (uint32_t i = 0; i < sup->node.proxies; i++)
-		plan.down |= (uint32_t)!is_up(&sup->proxy[i]) << i;
-	for (uint32_t i = 0; i < sup->node.proxies; i++) {
+	for (uint32_t i = 0; i < node->proxies; i++)
+		plan.down |= (uint32_t)!is_up(node, i) << i;
+	for (uint32_t i = 0; i < node->proxies; i++) {
 		struct control_balance msg = plan;
 
 		msg.order = orders[i];
-		if (!is_up(&sup->proxy[i]) || memcmp(&msg, &state.sent[i], sizeof(msg)) == 0)
+		if (!is_up(node, i) || memcmp(&msg, &state.sent[i], sizeof(msg)) == 0)
 			continue;
 		state.sent[i] = plan;
-		channel_send(&sup->proxy[i].channel, CONTROL_BALANCE, &msg, sizeof(msg), -1);
+		role_send(node, ROLE_PROXY, i, CONTROL_BALANCE, &msg, sizeof(msg), -1);
 	}
 }
 
-void balancer_tick(struct supervisor *sup, uint32_t elapsed_ms)
+void balancer_tick(const struct node *node)
 {
 	struct balance_order orders[BH_PROXIES_MAX];
 	struct packing_sample sample;
 
-	if (!is_wanted(sup)) {
+	if (!is_wanted(node)) {
 		memset(&state, 0, sizeof(state));
 		return;
 	}
-	state.elapsed_ms += elapsed_ms;
+	state.elapsed_ms += node->tick_ms;
 	if (state.elapsed_ms < SAMPLE_MS_MIN)
 		return;
-	measure(sup, &sample);
+	measure(node, &sample);
 	packing_step(&state.packing, &sample, orders);
-	if (sup->node.settings.proxy_balance == PROXY_BALANCE_ROTATE) {
-		for (uint32_t i = 0; i < sup->node.proxies; i++)
-			orders[i] =
-				(struct balance_order){ (i + 1) % sup->node.proxies, BALANCE_ALL };
+	if (node->settings.proxy_balance == PROXY_BALANCE_ROTATE) {
+		for (uint32_t i = 0; i < node->proxies; i++)
+			orders[i] = (struct balance_order){ (i + 1) % node->proxies, BALANCE_ALL };
 	}
-	announce(sup, orders);
+	announce(node, orders);
 }
 
-void balancer_greet(struct slot *proxy)
+void balancer_greet(const struct node *node, uint32_t proxy)
 {
 	static const struct balance_order none[BH_PROXIES_MAX];
 
-	state.sent[proxy->index] = (struct control_balance){ 0 };
-	if (is_wanted(proxy->sup))
-		announce(proxy->sup, none);
+	state.sent[proxy] = (struct control_balance){ 0 };
+	if (is_wanted(node))
+		announce(node, none);
 }
 
-void balancer_on_transfer(struct slot *proxy, const struct control_message *msg)
+void balancer_on_transfer(const struct node *node, const struct role_status *from,
+			  const struct control_message *msg)
 {
 	struct control_transfer head = *(const struct control_transfer *)(const void *)msg->payload;
-	const struct supervisor *sup = proxy->sup;
 
-	if (msg->fd < 0 || head.to_slot >= sup->node.proxies || head.to_slot == proxy->index)
+	if (msg->fd < 0 || head.to_slot >= node->proxies || head.to_slot == from->index)
 		return;
-	const struct slot *target = &sup->proxy[head.to_slot];
+	const struct channel *target = role_channel(node, ROLE_PROXY, head.to_slot);
 
-	head.from_slot = proxy->index;
+	head.from_slot = from->index;
 	/* It must not overtake a queued change of the users. */
-	if (is_up(target) && target->channel.queued == 0)
-		(void)control_send(target->channel.fd, target->generation, CONTROL_TRANSFER, &head,
+	if (is_up(node, head.to_slot) && target->queued == 0)
+		(void)control_send(target->fd, target->generation, CONTROL_TRANSFER, &head,
 				   sizeof(head), msg->payload + sizeof(head),
 				   msg->head.len - sizeof(head), msg->fd);
 }

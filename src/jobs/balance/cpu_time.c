@@ -1,5 +1,3 @@
-#include "balance/cpu_time.h"
-
 #include <ctype.h>
 #include <sched.h>
 #include <stdbool.h>
@@ -8,6 +6,8 @@
 #include <string.h>
 #include <time.h>
 #include <unistd.h>
+
+#include "jobs-local.h"
 
 enum { LINE_BYTES = 256 };
 

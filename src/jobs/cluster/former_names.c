@@ -1,12 +1,11 @@
-#include "cluster/former_names.h"
-
 #include <errno.h>
 #include <string.h>
 
 #include "bulkhead/base/io.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/mesh/table.h"
-#include "bulkhead/supervisor/state_file.h"
+
+#include "jobs-local.h"
 
 #define FILE_NAME "bulkhead.former-names"
 
@@ -14,37 +13,26 @@ enum { NAMES_MAX = 4 };
 
 static struct buf names;
 
-static void on_saved(void *arg, int err)
-{
-	const struct supervisor *sup = arg;
-
-	if (err != 0)
-		log_warn("cannot write %s/" FILE_NAME ": %s", sup->node.dir, strerror(-err));
-}
-
-static struct state_file file = {
-	.name = FILE_NAME, .what = "writing " FILE_NAME, .on_saved = on_saved, .is_tried_once = true
-};
-
 static void add(const struct settings *s, const char *name)
 {
 	buf_printf(&names, "%s\n", name);
 	if (s->sentinel_port != 0 && s->sentinel_master_name[0] == '\0')
-		log_warn("Sentinel clients may also ask for the former cluster-name %s, which new "
-			 "members do not know: set sentinel-master-name to the name in use",
-			 name);
+		log_warn(
+			"Sentinel clients may also ask for the former cluster-name %s, which new "
+			"members do not know and a restart may forget: set sentinel-master-name to the name in use",
+			name);
 }
 
-void former_names_open(struct supervisor *sup, const char *previous)
+void former_names_open(const struct node *node, const char *previous)
 {
-	const struct settings *s = &sup->node.settings;
+	const struct settings *s = &node->settings;
 	const bool is_renamed = previous[0] != '\0' && strcmp(previous, s->cluster_name) != 0;
 	struct buf text = { 0 };
 	const int err = io_read_file(FILE_NAME, NAMES_MAX * MEMBERSHIP_NAME_SIZE, &text);
 	unsigned count = is_renamed;
 
 	if (err != 0 && err != -ENOENT)
-		log_warn("cannot read %s/" FILE_NAME ": %s", sup->node.dir, strerror(-err));
+		log_warn("cannot read %s/" FILE_NAME ": %s", node->dir, strerror(-err));
 	buf_clear(&names);
 	if (is_renamed)
 		add(s, previous);
@@ -58,9 +46,6 @@ void former_names_open(struct supervisor *sup, const char *previous)
 		}
 	}
 	buf_free(&text);
-	file.arg = sup;
-	if (is_renamed)
-		state_file_save(&file, names.data, names.len);
 }
 
 const struct buf *former_names(void)

@@ -3,8 +3,6 @@
  *
  * A mark says that another client has written during a lease. It is a register of its own, so that
  * no renewal on another member overwrites it. Its name is the token and a zero byte. */
-#include "cluster/import_lease.h"
-
 #include <inttypes.h>
 
 #include "bulkhead/base/clock.h"
@@ -15,8 +13,7 @@
 #include "bulkhead/ipc/import.h"
 #include "bulkhead/mesh/page.h"
 
-#include "cluster/member_file.h"
-#include "cluster/registers.h"
+#include "jobs-local.h"
 
 enum { TOKEN_BYTES = sizeof(uint64_t), MARK_BYTES = TOKEN_BYTES + 1 };
 
@@ -60,21 +57,21 @@ static void mark_other_leases(struct slice token)
 	}
 }
 
-static void hold_writes(struct supervisor *sup, uint64_t token)
+static void hold_writes(const struct node *node, uint64_t token)
 {
 	holding_token = token;
-	sup->node.clock_page->import.holds_writes = token != IMPORT_NO_LEASE;
+	node->clock_page->import.holds_writes = token != IMPORT_NO_LEASE;
 }
 
 /* Marks the leases for writes whose IMPORT_NOTE_WRITE may still be on its way. */
-static void look_at_writes(const struct supervisor *sup)
+static void look_at_writes(const struct node *node)
 {
 	static const uint8_t nobody[TOKEN_BYTES];
 	static uint64_t seen = UINT64_MAX;
 	uint64_t writes = 0;
 
-	for (uint32_t i = 0; i < sup->node.proxies; i++)
-		writes += sup->node.proxy_page[i]->client_writes;
+	for (uint32_t i = 0; i < node->proxies; i++)
+		writes += node->proxy_page[i]->client_writes;
 	if (writes > seen)
 		mark_other_leases((struct slice){ nobody, sizeof(nobody) });
 	seen = writes;
@@ -96,15 +93,15 @@ static uint64_t dbs_of(const struct definition_notice *lease)
 	return token & IMPORT_TOKEN_RESERVES ? token & IMPORT_TOKEN_DBS : 0;
 }
 
-void import_lease_review(struct supervisor *sup)
+void import_lease_review(const struct node *node)
 {
 	static bool was_held;
-	struct node_import *import = &sup->node.clock_page->import;
+	struct node_import *import = &node->clock_page->import;
 	const struct definition_notice *lease;
 	bool is_held = false;
 	uint64_t dbs = 0;
 
-	look_at_writes(sup);
+	look_at_writes(node);
 	for (size_t i = 0; (lease = registers_at(DEFINITION_IMPORT, i)); i++) {
 		if (lease->name.len == MARK_BYTES &&
 		    is_present((struct slice){ lease->name.ptr, TOKEN_BYTES }))
@@ -119,7 +116,7 @@ void import_lease_review(struct supervisor *sup)
 	}
 	import->leased_dbs = dbs;
 	if (!is_present((struct slice){ (const uint8_t *)&holding_token, TOKEN_BYTES }))
-		hold_writes(sup, IMPORT_NO_LEASE);
+		hold_writes(node, IMPORT_NO_LEASE);
 	if (is_held && !was_held) {
 		import->holders++;
 		log_info("import mode: keys do not expire during the import into the cluster");
@@ -162,7 +159,7 @@ static void describe_partitions(const struct mesh_routes *routes, struct buf *ou
 	json_end_array(out);
 }
 
-static void describe(const struct supervisor *sup, const struct mesh_status *mesh,
+static void describe(const struct node *node, const struct mesh_status *mesh,
 		     const struct mesh_routes *routes, struct slice token, struct buf *out)
 {
 	uint8_t mark[MARK_BYTES];
@@ -178,9 +175,9 @@ static void describe(const struct supervisor *sup, const struct mesh_status *mes
 	json_put_uint(out, "term", sole->term);
 	json_put_bool(out, "handed_over",
 		      reason_is_handover(sole->reason) && sole->reason != REASON_UNHEALTHY);
-	json_put_bool(out, "is_partitioned", !cluster_mode(&sup->node.settings).has_one_role);
+	json_put_bool(out, "is_partitioned", !cluster_mode(&node->settings).has_one_role);
 	describe_partitions(routes, out);
-	json_put_bool(out, "merges_late_writes", !cluster_mode(&sup->node.settings).has_consensus);
+	json_put_bool(out, "merges_late_writes", !cluster_mode(&node->settings).has_consensus);
 	json_put_bool(out, "has_other_writes", is_present(name_mark(token, mark)));
 	json_begin_array(out, "members");
 	for (const struct route_node *n = routes->node; n < routes->node + routes->node_count;
@@ -198,15 +195,15 @@ static void describe(const struct supervisor *sup, const struct mesh_status *mes
 }
 
 /* Returns NULL or an error for the client. */
-static const char *renew(struct supervisor *sup, struct slice token, bool wants_lease,
+static const char *renew(const struct node *node, struct slice token, bool wants_lease,
 			 struct buf *reply)
 {
 	static struct mesh_routes routes;
-	const struct gossippage *page = sup->node.gossip_page;
+	const struct gossippage *page = node->gossip_page;
 	struct gossip_status status;
 	struct buf json = { 0 };
 
-	if (!sup->node.has_gossip || gossippage_routes(page, &routes) == 0 || !routes.has_primary)
+	if (!node->has_gossip || gossippage_routes(page, &routes) == 0 || !routes.has_primary)
 		return ERR_IMPORT_NO_PRIMARY;
 	if (!gossippage_status(page, clock_mono_ms(), &status))
 		return "ERR gossip is not running";
@@ -215,13 +212,14 @@ static const char *renew(struct supervisor *sup, struct slice token, bool wants_
 		return "ERR too many imports have run recently";
 	if (wants_lease)
 		write_time(token);
-	describe(sup, &status.mesh, &routes, token, &json);
+	describe(node, &status.mesh, &routes, token, &json);
 	buf_printf(reply, "$%zu\r\n%.*s\r\n", json.len, (int)json.len, json.data);
 	buf_free(&json);
 	return NULL;
 }
 
-void import_lease_take_request(struct slot *proxy, const struct control_message *msg)
+void import_lease_take_request(const struct node *node, const struct role_status *from,
+			       const struct control_message *msg)
 {
 	const struct control_request *request = (const void *)msg->payload;
 	const struct import_lease_request *lease = (const void *)(request + 1);
@@ -229,23 +227,21 @@ void import_lease_take_request(struct slot *proxy, const struct control_message 
 	struct buf reply = { 0 };
 
 	if (holding_token == IMPORT_NO_LEASE || holding_token == lease->token)
-		hold_writes(proxy->sup,
-			    lease->action == IMPORT_HOLD ? lease->token : IMPORT_NO_LEASE);
-	look_at_writes(proxy->sup);
-	const char *error =
-		lease->action == IMPORT_RENEW || lease->action == IMPORT_HOLD
-			? renew(proxy->sup, token, lease->token != IMPORT_NO_LEASE, &reply)
-			: NULL;
+		hold_writes(node, lease->action == IMPORT_HOLD ? lease->token : IMPORT_NO_LEASE);
+	look_at_writes(node);
+	const char *error = lease->action == IMPORT_RENEW || lease->action == IMPORT_HOLD
+				    ? renew(node, token, lease->token != IMPORT_NO_LEASE, &reply)
+				    : NULL;
 	const struct control_request result = { .id = request->id, .result = error != NULL };
 
 	mark_other_leases(token); /* to them, this import is another client too */
 	if (lease->action == IMPORT_END && registers_find(DEFINITION_IMPORT, token))
 		registers_remove(DEFINITION_IMPORT, token, clock_real_ms(), REMOVAL_BRIEF);
-	import_lease_review(proxy->sup);
-	registers_send(proxy->sup);
+	import_lease_review(node);
+	registers_send(node);
 	if (lease->action == IMPORT_NOTE_WRITE)
 		return;
-	channel_send_tail(&proxy->channel, CONTROL_RESULT, &result, sizeof(result),
-			  error ? error : reply.data, error ? strlen(error) : reply.len, -1);
+	role_send_tail(node, ROLE_PROXY, from->index, CONTROL_RESULT, &result, sizeof(result),
+		       error ? error : reply.data, error ? strlen(error) : reply.len);
 	buf_free(&reply);
 }

@@ -1,5 +1,3 @@
-#include "cluster/member_file.h"
-
 #include <errno.h>
 #include <string.h>
 #include <sysexits.h>
@@ -19,8 +17,7 @@
 #include "bulkhead/supervisor/colocation.h"
 #include "bulkhead/supervisor/state_file.h"
 
-#include "cluster/former_names.h"
-#include "process/roles.h"
+#include "jobs-local.h"
 
 #define FILE_NAME MEMBER_FILE_NAME
 
@@ -40,25 +37,26 @@ static struct succession {
 	uint64_t lossless_term;
 } successions[BH_PARTITIONS];
 
-static void confirm(struct supervisor *sup)
+static void confirm(const struct node *node)
 {
-	if (members.generation != 0 && members.generation == sup->gossip.generation)
-		channel_send(&sup->gossip.channel, CONTROL_MEMBERS_SAVED, &members.version,
-			     sizeof(members.version), -1);
+	if (members.generation != 0 &&
+	    members.generation == role_status(node, ROLE_GOSSIP, 0).generation)
+		role_send(node, ROLE_GOSSIP, 0, CONTROL_MEMBERS_SAVED, &members.version,
+			  sizeof(members.version), -1);
 }
 
 static void on_saved(void *arg, int err)
 {
-	struct supervisor *sup = arg;
+	const struct node *node = arg;
 
 	if (err != 0 && members.error == 0 && members.generation != 0)
 		log_error("cannot write %s/" FILE_NAME ": %s; joins, leaves and replication to new "
 			  "members wait until a retry succeeds",
-			  sup->node.dir, strerror(-err));
+			  node->dir, strerror(-err));
 	members.error = err;
 	members.is_dirty = err != 0;
 	if (err == 0)
-		confirm(sup);
+		confirm(node);
 }
 
 static struct state_file file = { .name = FILE_NAME,
@@ -72,18 +70,18 @@ static void save(void)
 }
 
 /* At startup, when saving is synchronous. */
-static void save_table(const struct supervisor *sup)
+static void save_table(const struct node *node)
 {
 	buf_clear(&members.text);
 	membership_encode(&members.table, &members.text);
 	save();
 	if (members.error != 0)
-		fatal(EX_CANTCREAT, "cannot write %s/" FILE_NAME ": %s", sup->node.dir,
+		fatal(EX_CANTCREAT, "cannot write %s/" FILE_NAME ": %s", node->dir,
 		      strerror(-members.error));
 }
 
 /* Returns false if there is no file. */
-static bool read_file(const struct supervisor *sup)
+static bool read_file(const struct node *node)
 {
 	buf_clear(&members.text);
 	int err = io_read_file(FILE_NAME, MEMBERSHIP_TEXT_MAX, &members.text);
@@ -96,7 +94,7 @@ static bool read_file(const struct supervisor *sup)
 		fatal(EX_CONFIG,
 		      "cannot read %s/" FILE_NAME ": %s; restore it, or remove it so that the node "
 		      "learns the members from its peers again",
-		      sup->node.dir,
+		      node->dir,
 		      err != 0 ? strerror(-err) : "it is corrupt or from a newer version");
 	if (!is_original && members.table.vote_state.recovery != RECOVERING_VOTES) {
 		log_warn("the data directory is a copy and may be old, so this node has no vote "
@@ -130,21 +128,21 @@ static bool has_primary(const struct settings *s)
 			.has_primary);
 }
 
-void member_file_open(struct supervisor *sup)
+void member_file_open(const struct node *node)
 {
-	const struct settings *s = &sup->node.settings;
+	const struct settings *s = &node->settings;
 	struct member_table *table = &members.table;
 	bool exists;
 
 	if (!cluster_mode(s).is_member)
 		return;
-	(void)unlinkat(sup->node.dir_fd, LOG_DIR "/" WAL_DETACHED_NAME, 0);
+	(void)unlinkat(node->dir_fd, LOG_DIR "/" WAL_DETACHED_NAME, 0);
 	file.has_origin = cluster_mode(s).has_consensus;
-	exists = read_file(sup);
+	exists = read_file(node);
 	members.is_new = table->rows == 0;
 	if (members.is_new)
 		table->writers = (struct writers_mode){ 0, cluster_mode(s).prefers_primary };
-	former_names_open(sup, table->cluster_name);
+	former_names_open(node, table->cluster_name);
 	if (exists && (table->node_id != (unsigned)s->node_id ||
 		       strcmp(table->cluster_name, s->cluster_name) != 0)) {
 		/* Alone, it would be a second primary beside that of its former cluster. */
@@ -154,7 +152,7 @@ void member_file_open(struct supervisor *sup)
 			      "members. Restore that node-id and cluster-name, or list the new "
 			      "cluster in peers. To start a new cluster from its data, remove "
 			      "%s/" FILE_NAME,
-			      table->node_id, table->cluster_name, sup->node.dir);
+			      table->node_id, table->cluster_name, node->dir);
 		log_warn("node-id or cluster-name has changed: the saved members of node %u in "
 			 "cluster %s are dropped",
 			 table->node_id, table->cluster_name);
@@ -165,13 +163,13 @@ void member_file_open(struct supervisor *sup)
 		table->vote_state = (struct vote_state){ 0 };
 		memset(table->primary, 0, sizeof(table->primary));
 	}
-	if (!exists && log_count_shards(sup->node.dir_fd) == 0)
+	if (!exists && log_count_shards(node->dir_fd) == 0)
 		table->incarnation = clock_real_ms();
 	table->node_id = (unsigned)s->node_id;
 	snprintf(table->cluster_name, sizeof(table->cluster_name), "%s", s->cluster_name);
 	buf_clear(&members.text);
 	membership_encode(table, &members.text);
-	file.arg = sup;
+	file.arg = (void *)node;
 	if (table->rule_change.rule_hash % 2 == 0 && table->rule_change.refuses_writes)
 		colocation_note_postponed();
 	if (cluster_mode(s).has_auto_writers && !has_primary(s))
@@ -179,22 +177,22 @@ void member_file_open(struct supervisor *sup)
 			 "lock can have several holders; set writers = primary for locks and "
 			 "queues, or writers = any to keep this");
 	if (!exists || members.is_dirty)
-		save_table(sup);
+		save_table(node);
 }
 
-void member_file_restore(struct supervisor *sup, uint64_t cluster_id)
+void member_file_restore(const struct node *node, uint64_t cluster_id)
 {
 	struct member_table *table = &members.table;
 
-	if (!member_file_exists(sup)) /* an earlier removal of its id must not ban it */
+	if (!member_file_exists(node)) /* an earlier removal of its id must not ban it */
 		table->incarnation = clock_real_ms();
-	member_file_open(sup);
+	member_file_open(node);
 	table->cluster_id = cluster_id;
 	table->dropped = table->lost = table->torn = (struct partset){ 0 };
 	table->rule_change = (struct rule_change){ 0 };
 	table->vote_state = (struct vote_state){ 0 };
 	memset(table->primary, 0, sizeof(table->primary));
-	save_table(sup);
+	save_table(node);
 }
 
 const struct leadership_record *member_file_leader(unsigned partition)
@@ -223,26 +221,23 @@ static void note_successions(void)
 	}
 }
 
-bool member_file_exists(const struct supervisor *sup)
+bool member_file_exists(const struct node *node)
 {
-	return faccessat(sup->node.dir_fd, FILE_NAME, F_OK, 0) == 0;
+	return faccessat(node->dir_fd, FILE_NAME, F_OK, 0) == 0;
 }
 
-void member_file_remove(const struct supervisor *sup)
+void member_file_remove(const struct node *node)
 {
-	if (unlinkat(sup->node.dir_fd, FILE_NAME, 0) != 0)
-		log_warn("cannot remove %s/" FILE_NAME ", which slows every start: %m",
-			 sup->node.dir);
+	if (unlinkat(node->dir_fd, FILE_NAME, 0) != 0)
+		log_warn("cannot remove %s/" FILE_NAME ", which slows every start: %m", node->dir);
 }
 
-static void publish_repairs(struct supervisor *sup)
+static void publish_repairs(const struct node *node)
 {
-	const uint64_t shards = membership_lost_shards(&members.table, sup->node.shards);
+	const uint64_t shards = membership_lost_shards(&members.table, node->shards);
 
-	if (atomic_exchange(&sup->node.clock_page->repairing_shards, shards) == shards)
-		return;
-	for (uint32_t i = 0; i < sup->node.shards; i++)
-		roles_announce_shard(&sup->worker[i]);
+	if (atomic_exchange(&node->clock_page->repairing_shards, shards) != shards)
+		roles_announce_shards(node);
 }
 
 bool member_file_is_saved(void)
@@ -250,14 +245,14 @@ bool member_file_is_saved(void)
 	return !members.is_dirty;
 }
 
-void member_file_publish(struct supervisor *sup)
+void member_file_publish(const struct node *node)
 {
-	_Atomic uint64_t *since_ms = &sup->node.clock_page->leaving_since_ms;
+	_Atomic uint64_t *since_ms = &node->clock_page->leaving_since_ms;
 
-	sup->node.clock_page->expects_primary = has_primary(&sup->node.settings);
-	sup->node.clock_page->is_changing_rule = members.table.rule_change.refuses_writes;
-	sup->node.clock_page->lacks_partitions = !partset_is_empty(&members.table.dropped);
-	publish_repairs(sup);
+	node->clock_page->expects_primary = has_primary(&node->settings);
+	node->clock_page->is_changing_rule = members.table.rule_change.refuses_writes;
+	node->clock_page->lacks_partitions = !partset_is_empty(&members.table.dropped);
+	publish_repairs(node);
 	note_successions();
 	if (members.table.is_read_only != (*since_ms != 0))
 		*since_ms = members.table.is_read_only ? clock_mono_ms() : 0;
@@ -289,10 +284,10 @@ static uint32_t hash_rule(const char *rule)
 	return crc32c(0, rule, strlen(rule)) | 1;
 }
 
-static void set_rule_change(const struct supervisor *sup, struct rule_change change)
+static void set_rule_change(const struct node *node, struct rule_change change)
 {
 	members.table.rule_change = change;
-	save_table(sup);
+	save_table(node);
 }
 
 static bool is_rule_change_unfinished(void)
@@ -300,32 +295,32 @@ static bool is_rule_change_unfinished(void)
 	return members.table.rule_change.rule_hash % 2 != 0;
 }
 
-void member_file_review_rule_change(const struct supervisor *sup, const char *stored)
+void member_file_review_rule_change(const struct node *node, const char *stored)
 {
 	if (is_rule_change_unfinished() &&
 	    (stored == NULL || members.table.rule_change.rule_hash != hash_rule(stored)))
-		set_rule_change(sup, (struct rule_change){ RULE_MAY_CHANGE, false });
+		set_rule_change(node, (struct rule_change){ RULE_MAY_CHANGE, false });
 }
 
-bool member_file_may_owe_writes(const struct supervisor *sup)
+bool member_file_may_owe_writes(const struct node *node)
 {
-	return is_member_with_peers() && !cluster_mode(&sup->node.settings).has_consensus &&
+	return is_member_with_peers() && !cluster_mode(&node->settings).has_consensus &&
 	       !is_rule_change_unfinished() &&
 	       members.table.rule_change.rule_hash != RULE_MAY_CHANGE;
 }
 
-void member_file_begin_run(const struct supervisor *sup)
+void member_file_begin_run(const struct node *node)
 {
 	if (colocation_is_postponed())
-		set_rule_change(sup, (struct rule_change){ RULE_POSTPONED, true });
+		set_rule_change(node, (struct rule_change){ RULE_POSTPONED, true });
 	else if (members.table.rule_change.rule_hash != 0 && !is_rule_change_unfinished())
-		set_rule_change(sup, (struct rule_change){ 0 });
+		set_rule_change(node, (struct rule_change){ 0 });
 }
 
 /* In strong mode only a majority with one rule takes writes, and its data replaces all other. */
-void member_file_begin_rule_change(const struct supervisor *sup, const char *stored)
+void member_file_begin_rule_change(const struct node *node, const char *stored)
 {
-	const struct settings *s = &sup->node.settings;
+	const struct settings *s = &node->settings;
 
 	if (!is_member_with_peers() || cluster_mode(s).has_consensus)
 		return;
@@ -335,18 +330,18 @@ void member_file_begin_rule_change(const struct supervisor *sup, const char *sto
 		      "Complete it on all members first, or rename this node's wal directory so "
 		      "that it copies the data of its peers",
 		      s->colocate, stored);
-	set_rule_change(sup, (struct rule_change){ hash_rule(s->colocate), true });
+	set_rule_change(node, (struct rule_change){ hash_rule(s->colocate), true });
 }
 
-void member_file_greet(struct slot *gossip)
+void member_file_greet(const struct node *node)
 {
 	const uint64_t version = 0;
 
-	channel_send_tail(&gossip->channel, CONTROL_MEMBERS, &version, sizeof(version),
-			  members.text.data, members.text.len, -1);
-	if (colocation_may_adopt(&gossip->sup->node) && !member_file_may_lack_partitions() &&
+	role_send_tail(node, ROLE_GOSSIP, 0, CONTROL_MEMBERS, &version, sizeof(version),
+		       members.text.data, members.text.len);
+	if (colocation_may_adopt(node) && !member_file_may_lack_partitions() &&
 	    !members.table.rule_change.refuses_writes)
-		channel_send(&gossip->channel, CONTROL_COLOCATE, NULL, 0, -1);
+		role_send(node, ROLE_GOSSIP, 0, CONTROL_COLOCATE, NULL, 0, -1);
 }
 
 static bool is_id_taken(unsigned node_id)
@@ -373,14 +368,15 @@ unsigned member_file_origin(const char *old_rule, const char *new_rule)
 	return hash % NODE_ID_MAX + 1;
 }
 
-void member_file_take(struct slot *gossip, const struct control_message *msg)
+void member_file_take(const struct node *node, const struct role_status *from,
+		      const struct control_message *msg)
 {
 	static struct member_table table;
 	const struct slice text = { msg->payload + sizeof(members.version),
 				    msg->head.len - sizeof(members.version) };
 
 	if (text.len > MEMBERSHIP_TEXT_MAX || !membership_decode(text, &table)) {
-		slot_violation(gossip, "it sent a malformed member table");
+		role_fail(node, ROLE_GOSSIP, 0, "it sent a malformed member table");
 		return;
 	}
 	const bool has_changed = !slice_equals(text, slice_of_buf(&members.text));
@@ -388,10 +384,10 @@ void member_file_take(struct slot *gossip, const struct control_message *msg)
 	buf_clear(&members.text);
 	buf_append(&members.text, text.ptr, text.len);
 	memcpy(&members.version, msg->payload, sizeof(members.version));
-	members.generation = gossip->generation;
-	member_file_publish(gossip->sup);
+	members.generation = from->generation;
+	member_file_publish(node);
 	if (has_changed)
 		save();
 	else if (!members.is_dirty)
-		confirm(gossip->sup);
+		confirm(node);
 }

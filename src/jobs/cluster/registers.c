@@ -1,11 +1,11 @@
-#include "cluster/registers.h"
-
 #include <stdlib.h>
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/mesh/page.h"
+
+#include "jobs-local.h"
 
 enum {
 	TABLE_BYTES_MAX = 32 << 20,
@@ -142,10 +142,10 @@ static void send_batch(struct channel *gossip, struct buf *batch)
 	buf_free(batch);
 }
 
-static void send_table(struct supervisor *sup, enum definition_kind kind)
+static void send_table(const struct node *node, enum definition_kind kind)
 {
-	const uint64_t changed_us = sup->node.clock_page->users_changed_us;
-	struct channel *gossip = &sup->gossip.channel;
+	const uint64_t changed_us = node->clock_page->users_changed_us;
+	struct channel *gossip = role_channel(node, ROLE_GOSSIP, 0);
 	struct table *t = &tables[kind];
 	struct buf batch = { 0 };
 
@@ -172,11 +172,13 @@ static void send_table(struct supervisor *sup, enum definition_kind kind)
 	t->has_unsent = false;
 }
 
-void registers_send(struct supervisor *sup)
+void registers_send(const struct node *node)
 {
-	for (unsigned kind = 0; kind < DEFINITION_KINDS && sup->gossip.is_granted; kind++) {
+	if (!role_status(node, ROLE_GOSSIP, 0).is_granted)
+		return;
+	for (unsigned kind = 0; kind < DEFINITION_KINDS; kind++) {
 		if (tables[kind].has_unsent && !tables[kind].is_withheld)
-			send_table(sup, kind);
+			send_table(node, kind);
 	}
 }
 
@@ -185,7 +187,7 @@ void registers_withhold(enum definition_kind kind, bool is_withheld)
 	tables[kind].is_withheld = is_withheld;
 }
 
-void registers_greet(struct supervisor *sup)
+void registers_greet(const struct node *node)
 {
 	for (struct table *t = &tables[DEFINITION_USER]; t <= &tables[DEFINITION_IMPORT]; t++) {
 		for (size_t i = 0; i < t->count; i++)
@@ -193,7 +195,7 @@ void registers_greet(struct supervisor *sup)
 		t->has_unsent = true;
 		t->has_sent_end = false;
 	}
-	registers_send(sup);
+	registers_send(node);
 }
 
 static void forget_removals(struct table *t, uint64_t stable_ms)
@@ -243,13 +245,13 @@ static void limit_kept_removals(struct table *t)
 	mem_free(kept);
 }
 
-void registers_tick(struct supervisor *sup)
+void registers_tick(const struct node *node)
 {
 	static uint64_t period;
 	struct gossip_status status;
 
-	registers_send(sup);
-	if (!gossippage_status(sup->node.gossip_page, clock_mono_ms(), &status) ||
+	registers_send(node);
+	if (!gossippage_status(node->gossip_page, clock_mono_ms(), &status) ||
 	    status.mesh.stable_ms / FORGET_EVERY_MS == period)
 		return;
 	period = status.mesh.stable_ms / FORGET_EVERY_MS;

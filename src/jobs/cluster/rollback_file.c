@@ -1,5 +1,3 @@
-#include "cluster/rollback_file.h"
-
 #include <errno.h>
 #include <fcntl.h>
 #include <sys/stat.h>
@@ -10,29 +8,31 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/log/names.h"
 
+#include "jobs-local.h"
+
 static int file = -1, undo_file = -1, spill_file = -1;
 
-static int open_file(const struct supervisor *sup, const char *name)
+static int open_file(const struct node *node, const char *name)
 {
 	const int flags = O_RDWR | O_CLOEXEC | O_NOFOLLOW;
-	int fd = openat(sup->node.dir_fd, name, flags);
+	int fd = openat(node->dir_fd, name, flags);
 
 	if (fd >= 0)
 		return fd;
 	if (errno == ENOENT)
-		fd = openat(sup->node.dir_fd, name, flags | O_CREAT, 0600);
-	if (fd < 0 || fsync(sup->node.dir_fd) != 0)
-		fatal(EX_CANTCREAT, "cannot open %s/%s: %m", sup->node.dir, name);
+		fd = openat(node->dir_fd, name, flags | O_CREAT, 0600);
+	if (fd < 0 || fsync(node->dir_fd) != 0)
+		fatal(EX_CANTCREAT, "cannot open %s/%s: %m", node->dir, name);
 	return fd;
 }
 
-void rollback_file_open(const struct supervisor *sup)
+void rollback_file_open(const struct node *node)
 {
-	if (!cluster_mode(&sup->node.settings).is_member)
+	if (!cluster_mode(&node->settings).is_member)
 		return;
-	file = open_file(sup, ROLLBACK_FILE_NAME);
-	undo_file = open_file(sup, UNDO_FILE_NAME);
-	spill_file = log_open_unnamed_spill(sup->node.dir_fd);
+	file = open_file(node, ROLLBACK_FILE_NAME);
+	undo_file = open_file(node, UNDO_FILE_NAME);
+	spill_file = log_open_unnamed_spill(node->dir_fd);
 }
 
 bool rollback_file_is_in_use(void)
@@ -42,12 +42,12 @@ bool rollback_file_is_in_use(void)
 	return file >= 0 && fstat(file, &st) == 0 && st.st_size > 0;
 }
 
-void rollback_file_greet(struct slot *gossip)
+void rollback_file_greet(const struct node *node)
 {
 	if (file < 0)
 		return;
-	channel_send(&gossip->channel, CONTROL_ROLLBACK_FILE, NULL, 0, file);
-	channel_send(&gossip->channel, CONTROL_ROLLBACK_FILE, NULL, 0, undo_file);
+	role_send(node, ROLE_GOSSIP, 0, CONTROL_ROLLBACK_FILE, NULL, 0, file);
+	role_send(node, ROLE_GOSSIP, 0, CONTROL_ROLLBACK_FILE, NULL, 0, undo_file);
 	if (spill_file >= 0)
-		channel_send(&gossip->channel, CONTROL_SPILL_FILE, NULL, 0, spill_file);
+		role_send(node, ROLE_GOSSIP, 0, CONTROL_SPILL_FILE, NULL, 0, spill_file);
 }

@@ -6,8 +6,6 @@
  *
  * CHECK_PATH sorts last. Its replay fails if the files before it have ended within a value.
  */
-#include "cluster/unsent_files.h"
-
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -29,6 +27,8 @@
 #include "bulkhead/mesh/unsent.h"
 #include "bulkhead/supervisor/disk.h"
 
+#include "jobs-local.h"
+
 #define SUFFIX ".resp"
 #define PENDING_SUFFIX ".pending"
 #define APPLIED_SUFFIX ".applied"
@@ -47,7 +47,7 @@ _Static_assert(TAG_PIECE_BYTES % sizeof(uint64_t) == 0, "a piece has whole tags"
 
 struct save {
 	struct disk_job job;
-	struct slot *gossip;
+	const struct node *node;
 	uint32_t generation;
 	struct control_unsent head;
 	struct buf text; /* or the tags that have been read */
@@ -140,15 +140,17 @@ static void on_counted(struct disk_job *job, int result)
 		files.count = (unsigned)result;
 }
 
-void unsent_files_open(void)
+void unsent_files_open(const struct node *node)
 {
+	(void)node;
 	on_counted(NULL, count_files(NULL));
 }
 
-void unsent_files_tick(void)
+void unsent_files_tick(const struct node *node)
 {
 	static struct disk_job job;
 
+	(void)node;
 	if (files.count == 0 || files.is_counting ||
 	    clock_mono_ms() - files.counted_ms < COUNT_PERIOD_MS)
 		return;
@@ -159,12 +161,12 @@ void unsent_files_tick(void)
 	disk_submit(DISK_STATE, &job);
 }
 
-unsigned unsent_files_count(void)
+static unsigned unsent_files_count(void)
 {
 	return files.count;
 }
 
-int unsent_files_error(void)
+static int unsent_files_error(void)
 {
 	return clock_mono_ms() - files.failed_ms < ERROR_SHOWN_MS ? files.error : 0;
 }
@@ -248,13 +250,13 @@ static void on_written(struct disk_job *job, int result)
 	files.error = -result;
 	files.failed_ms = clock_mono_ms();
 	s->head.offset = result == 0 ? s->head.total : 0;
-	if (s->gossip->generation == s->generation)
-		channel_send(&s->gossip->channel, CONTROL_UNSENT, &s->head, sizeof(s->head), -1);
+	if (role_status(s->node, ROLE_GOSSIP, 0).generation == s->generation)
+		role_send(s->node, ROLE_GOSSIP, 0, CONTROL_UNSENT, &s->head, sizeof(s->head), -1);
 	buf_free(&s->text);
 	mem_free(s);
 }
 
-static void save(struct slot *gossip, struct control_unsent head)
+static void save(const struct node *node, struct control_unsent head)
 {
 	struct save *s = mem_calloc(1, sizeof(*s));
 	const uint64_t now_ms = clock_real_ms();
@@ -263,8 +265,8 @@ static void save(struct slot *gossip, struct control_unsent head)
 	s->job = (struct disk_job){ .what = "writing to " UNSENT_DIR,
 				    .run = write_file,
 				    .done = on_written };
-	s->gossip = gossip;
-	s->generation = gossip->generation;
+	s->node = node;
+	s->generation = role_status(node, ROLE_GOSSIP, 0).generation;
 	s->head = head;
 	s->text = files.text;
 	files.text = (struct buf){ 0 };
@@ -273,14 +275,14 @@ static void save(struct slot *gossip, struct control_unsent head)
 	disk_submit(DISK_STATE, &s->job);
 }
 
-static void send_tags(struct slot *gossip, struct control_unsent head)
+static void send_tags(const struct node *node, struct control_unsent head)
 {
 	const size_t at = MIN(head.offset, files.tags.len);
 	const size_t len = MIN(files.tags.len - at, TAG_PIECE_BYTES);
 
 	head.offset = at + len < files.tags.len ? at + len : 0;
-	channel_send_tail(&gossip->channel, CONTROL_UNSENT, &head, sizeof(head),
-			  slice_of_buf(&files.tags).ptr + at, len, -1);
+	role_send_tail(node, ROLE_GOSSIP, 0, CONTROL_UNSENT, &head, sizeof(head),
+		       slice_of_buf(&files.tags).ptr + at, len);
 	if (head.offset == 0)
 		buf_free(&files.tags);
 }
@@ -397,13 +399,13 @@ static void on_collected(struct disk_job *job, int result)
 	files.count += s->released;
 	buf_free(&files.tags);
 	files.tags = s->text;
-	if (s->gossip->generation == s->generation)
-		send_tags(s->gossip, s->head);
+	if (role_status(s->node, ROLE_GOSSIP, 0).generation == s->generation)
+		send_tags(s->node, s->head);
 	mem_free(s);
 }
 
 /* On the queue of the saves, so that it finds a file that an earlier case has begun. */
-static void recall(struct slot *gossip, struct control_unsent head, struct wire terms)
+static void recall(const struct node *node, struct control_unsent head, struct wire terms)
 {
 	struct save *s = mem_calloc(1, sizeof(*s));
 
@@ -415,24 +417,26 @@ static void recall(struct slot *gossip, struct control_unsent head, struct wire 
 
 		s->term[unsent_tag_partition(tag)] = tag;
 	}
-	s->gossip = gossip;
-	s->generation = gossip->generation;
+	s->node = node;
+	s->generation = role_status(node, ROLE_GOSSIP, 0).generation;
 	s->head = head;
 	disk_submit(DISK_STATE, &s->job);
 }
 
-void unsent_files_take(struct slot *gossip, const struct control_message *msg)
+void unsent_files_take(const struct node *node, const struct role_status *from,
+		       const struct control_message *msg)
 {
 	struct control_unsent head;
 	const size_t len = msg->head.len - sizeof(head);
 
+	(void)from;
 	memcpy(&head, msg->payload, sizeof(head));
 	if (head.total == 0) {
 		if (head.offset == 0)
-			recall(gossip, head,
+			recall(node, head,
 			       wire_of((struct slice){ msg->payload + sizeof(head), len }));
 		else
-			send_tags(gossip, head);
+			send_tags(node, head);
 		return;
 	}
 	if (head.offset == 0)
@@ -444,7 +448,22 @@ void unsent_files_take(struct slot *gossip, const struct control_message *msg)
 		buf_free(&files.text);
 	head.offset = files.text.len;
 	if (head.offset == head.total)
-		save(gossip, head);
+		save(node, head);
 	else
-		channel_send(&gossip->channel, CONTROL_UNSENT, &head, sizeof(head), -1);
+		role_send(node, ROLE_GOSSIP, 0, CONTROL_UNSENT, &head, sizeof(head), -1);
+}
+
+void unsent_files_check_health(const struct node *node, struct health *h)
+{
+	if (!node->was_ready)
+		return;
+	if (unsent_files_error() != 0)
+		health_add(h, HEALTH_UNSENT_WRITES, strerror(unsent_files_error()),
+			   "a former primary or a returning member cannot catch up, because its "
+			   "conflicting writes cannot be saved in " UNSENT_DIR "/");
+	if (unsent_files_count() > 0)
+		health_add(
+			h, HEALTH_UNSENT_WRITES, amount(unsent_files_count(), "files").text,
+			"writes of a former primary or of a lost disk were not applied; review the "
+			"files in " UNSENT_DIR "/ of the data directory, and remove them");
 }

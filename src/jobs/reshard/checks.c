@@ -11,13 +11,7 @@
 #include "bulkhead/base/machine.h"
 #include "bulkhead/ipc/shardpage.h"
 
-#include "archiver.h"
-#include "escrow.h"
-#include "gossip/gossip.h"
-#include "operations/operations.h"
-#include "process/roles.h"
 #include "reshard/reshard-local.h"
-#include "shm/memory.h"
 
 #define MIB(bytes) (((uint64_t)(bytes) + (1 << 20) - 1) >> 20)
 
@@ -41,7 +35,7 @@ void reshard_fail(struct reshard *r, const char *format, ...)
 
 void checks_rule(struct reshard *r)
 {
-	const struct cluster_mode mode = cluster_mode(&r->sup->node.settings);
+	const struct cluster_mode mode = cluster_mode(&r->node->settings);
 
 	if (mode.has_cluster_protocol)
 		reshard_fail(r, "in cluster mode, clients find keys by hash slot, so colocate "
@@ -54,20 +48,20 @@ void checks_rule(struct reshard *r)
 
 void checks_node(struct reshard *r)
 {
-	const struct supervisor *sup = r->sup;
+	const struct node *node = r->node;
 	const struct conflict conflict =
-		conflicts_judge(OPERATION_RESHARD, operations_running(sup) & ~OP(RESHARD));
+		conflicts_judge(OPERATION_RESHARD, operations_running(node) & ~OP(RESHARD));
 
 	if (conflict.why)
 		reshard_fail(r, "%s", conflict.why);
-	for (uint32_t i = 0; i < sup->node.shards; i++) {
-		const struct slot *worker = &sup->worker[i];
-		const int error = shard_wal_error(&sup->node, i);
+	for (uint32_t i = 0; i < node->shards; i++) {
+		const struct role_status worker = role_status(node, ROLE_WORKER, i);
+		const bool is_frozen = worker.heartbeat == HEARTBEAT_FROZEN;
+		const int error = shard_wal_error(node, i);
 
-		if (worker->policy.state != SLOT_UP || worker->is_frozen)
+		if (worker.state != SLOT_UP || is_frozen)
 			reshard_fail(r, "shard %u is down: its worker is %s", i,
-				     worker->is_frozen ? "frozen"
-						       : slot_state_name(worker->policy.state));
+				     is_frozen ? "frozen" : slot_state_name(worker.state));
 		if (error != 0)
 			reshard_fail(r, "the WAL of shard %u cannot be written: %s", i,
 				     strerror(error));
@@ -76,12 +70,12 @@ void checks_node(struct reshard *r)
 
 /* ---- resources ---- */
 
-static uint64_t free_memory(const struct supervisor *sup)
+static uint64_t free_memory(const struct node *node)
 {
-	const uint64_t setting = sup->node.clock_page->memory.limit;
+	const uint64_t setting = node->clock_page->memory.limit;
 	const uint64_t all = setting != 0 ? setting : machine_memory_bytes();
 	const uint64_t limit = all / 100 * NODE_TIGHT_PERCENT;
-	const uint64_t used = sup->node.clock_page->memory.used;
+	const uint64_t used = node->clock_page->memory.used;
 
 	return limit > used ? limit - used : 0;
 }
@@ -90,7 +84,7 @@ void checks_memory(struct reshard *r)
 {
 	const uint64_t bytes = shard_set_bytes(&r->spare);
 
-	if (bytes > free_memory(r->sup))
+	if (bytes > free_memory(r->node))
 		reshard_fail(r,
 			     "not enough memory: the data and %" PRIu64 " MiB of its copy have "
 			     "reached %d %% of node-memory",
@@ -99,12 +93,12 @@ void checks_memory(struct reshard *r)
 
 static void check_descriptors(struct reshard *r)
 {
-	const struct supervisor *sup = r->sup;
-	uint64_t needed = SLOT_FILES * (r->from + r->to + sup->node.proxies);
+	const struct node *node = r->node;
+	uint64_t needed = SLOT_FILES * (r->from + r->to + node->proxies);
 	struct rlimit files;
 
-	for (uint32_t i = 0; i < sup->node.proxies && r->to > r->from; i++)
-		needed = MAX(needed, sup->node.proxy_page[i]->stats.connected_clients + r->to);
+	for (uint32_t i = 0; i < node->proxies && r->to > r->from; i++)
+		needed = MAX(needed, node->proxy_page[i]->stats.connected_clients + r->to);
 	if (getrlimit(RLIMIT_NOFILE, &files) == 0 && files.rlim_cur < needed + OTHER_FILES)
 		reshard_fail(r, "the open file limit is too low: raise it to %" PRIu64,
 			     needed + OTHER_FILES);
@@ -113,7 +107,7 @@ static void check_descriptors(struct reshard *r)
 /* The next start must accept the count. */
 static void check_settings(struct reshard *r)
 {
-	struct settings next = r->sup->node.settings;
+	struct settings next = r->node->settings;
 	char reason[SETTINGS_REASON_MAX];
 
 	next.shards = (int)r->to;
@@ -124,58 +118,52 @@ static void check_settings(struct reshard *r)
 
 void checks_resources(struct reshard *r)
 {
-	const struct supervisor *sup = r->sup;
+	const struct node *node = r->node;
 	const uint64_t available = memory_available();
 	uint64_t data_bytes = 0;
 
-	for (uint32_t i = 0; i < sup->node.shards; i++) {
-		data_bytes += node_shard_page(&sup->node, i)->usage.data_bytes;
-		r->keys += shardpage_sum(node_shard_page(&sup->node, i),
-					 node_shard_page(&sup->node, i)->keys);
+	for (uint32_t i = 0; i < node->shards; i++) {
+		data_bytes += node_shard_page(node, i)->usage.data_bytes;
+		r->keys += shardpage_sum(node_shard_page(node, i), node_shard_page(node, i)->keys);
 	}
 	r->memory_bytes = data_bytes + (uint64_t)r->to * SHARD_BYTES;
 	r->disk_bytes = r->has_wal ? data_bytes + r->disk_reserve : 0;
-	memory_measure(r->sup);
-	if (r->memory_bytes > MIN(free_memory(sup), available))
+	node->hooks->measure_memory(node);
+	if (r->memory_bytes > MIN(free_memory(node), available))
 		reshard_fail(r,
 			     "not enough memory: the new shards need %" PRIu64 " MiB, and %s "
 			     "leaves %" PRIu64 " MiB",
 			     MIB(r->memory_bytes),
-			     available < free_memory(sup) ? "the host" : "node-memory",
-			     MIN(free_memory(sup), available) >> 20);
+			     available < free_memory(node) ? "the host" : "node-memory",
+			     MIN(free_memory(node), available) >> 20);
 	if (r->disk_bytes > r->disk_free)
 		reshard_fail(r,
 			     "not enough disk space: the new files need %" PRIu64
 			     " MiB, and %" PRIu64 " MiB are free",
 			     MIB(r->disk_bytes), r->disk_free >> 20);
-	if (data_bytes / r->to > sup->segments.arena_bytes)
+	if (data_bytes / r->to > (uint64_t)node->settings.arena_gib << 30)
 		reshard_fail(r, "%u shards of arena-gib = %d cannot hold the data", r->to,
-			     sup->node.settings.arena_gib);
-	if (archiver_report(sup) && archiver_report(sup)->why[0])
+			     node->settings.arena_gib);
+	if (archiver_report() && archiver_report()->why[0])
 		reshard_fail(r, "the archive would miss the last writes: %.400s",
-			     archiver_report(sup)->why);
+			     archiver_report()->why);
 	check_settings(r);
 	check_descriptors(r);
 }
 
 /* ---- the switch ---- */
 
-static const char *process_obstacle(struct supervisor *sup)
+static const char *process_obstacle(const struct node *node)
 {
-	struct slot *slot;
+	struct role_status slot;
 
-	slots_each(slot, i, sup)
+	roles_each(slot, i, node)
 	{
-		if (slot->role != ROLE_SEARCH && (slot->policy.state != SLOT_UP || slot->is_frozen))
-			return slot_name(slot);
+		if (slot.role != ROLE_SEARCH &&
+		    (slot.state != SLOT_UP || slot.heartbeat == HEARTBEAT_FROZEN))
+			return role_slot_name(slot.role, slot.index);
 	}
-	for (uint32_t i = 0; i < sup->node.proxies; i++) {
-		for (uint32_t g = 0; g < BH_RING_GENERATIONS; g++) {
-			if (sup->segments.proxy[i].requests[g].is_dead)
-				return "the last requests of a proxy";
-		}
-	}
-	return NULL;
+	return segments_have_dead_requests(node) ? "the last requests of a proxy" : NULL;
 }
 
 static const char *shard_obstacle(const struct reshard *r, const struct shardpage *page)
@@ -189,26 +177,26 @@ static const char *shard_obstacle(const struct reshard *r, const struct shardpag
 
 const char *checks_obstacle(const struct reshard *r)
 {
-	const struct supervisor *sup = r->sup;
-	const struct archive_report *archive = archiver_report(sup);
-	const struct conflict conflict = operations_judge(sup, OPERATION_RESHARD_SWITCH);
-	const char *obstacle = process_obstacle(r->sup);
+	const struct node *node = r->node;
+	const struct archive_report *archive = archiver_report();
+	const struct conflict conflict = operations_judge(node, OPERATION_RESHARD_SWITCH);
+	const char *obstacle = process_obstacle(r->node);
 
-	for (uint32_t i = 0; i < sup->node.shards && !obstacle; i++)
-		obstacle = shard_obstacle(r, node_shard_page(&sup->node, i));
+	for (uint32_t i = 0; i < node->shards && !obstacle; i++)
+		obstacle = shard_obstacle(r, node_shard_page(node, i));
 	if (obstacle)
 		return obstacle;
 	if (conflict.why)
 		return conflict.rival == OPERATION_EXPORT || conflict.rival == OPERATION_SAVE
 			       ? "a save or an export"
 			       : "a restart";
-	if (sup->node.is_changing_settings)
+	if (node->is_changing_settings)
 		return "a change of settings";
-	if (!escrow_is_idle(sup))
+	if (!escrow_is_idle())
 		return "bulkhead-escrow";
 	if (archive && (archive->why[0] || !archive->is_restorable))
 		return "the archive";
-	if (gossip_catch_up(&sup->node) == MESH_SYNCING)
+	if (gossip_catch_up(node) == MESH_SYNCING)
 		return "a state sync";
 	return NULL;
 }

@@ -11,11 +11,10 @@
 #include "bulkhead/base/colocate.h"
 #include "bulkhead/ipc/reshard.h"
 
-#include "shm/shard_set.h"
-#include "supervisor.h"
+#include "jobs-local.h"
 
 struct reshard {
-	struct supervisor *sup;
+	const struct node *node;
 	uint32_t from, to;
 	char rule[COLOCATE_TEXT_SIZE]; /* of the new shards, as a value of the setting */
 	bool changes_rule;
@@ -34,7 +33,6 @@ struct reshard {
 	uint64_t disk_free, disk_reserve;
 
 	struct {
-		struct child child;
 		struct channel channel;
 		enum reshard_step state; /* its last report */
 		uint64_t heard_ms;

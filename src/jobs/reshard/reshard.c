@@ -10,8 +10,6 @@
  * It advances before the event loop sleeps, by looking at the node. So no other module has to
  * report to it.
  */
-#include "reshard/reshard.h"
-
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -28,12 +26,10 @@
 #include "bulkhead/ipc/admin.h"
 #include "bulkhead/ipc/shardpage.h"
 #include "bulkhead/log/names.h"
+#include "bulkhead/supervisor/admin.h"
 #include "bulkhead/supervisor/disk.h"
 #include "bulkhead/supervisor/superseded.h"
 
-#include "admin/admin.h"
-#include "archiver.h"
-#include "process/launch.h"
 #include "reshard/reshard-local.h"
 
 #define USAGE \
@@ -64,6 +60,7 @@ struct request {
 
 static struct course {
 	struct reshard r;
+	struct node *node; /* has_reshard is this file's */
 	struct request request;
 	enum phase phase;
 	uint64_t canceller; /* an admin client; 0: none */
@@ -78,16 +75,16 @@ static struct course {
 	ev_timer poll;
 } course;
 
-static void begin(struct supervisor *sup, struct request request);
+static void begin(struct node *node, struct request request);
 
 /* ---- the recorded settings ---- */
 
 static void save_settings(const struct reshard *r, bool will_change)
 {
 	if (r->from != r->to)
-		superseded_save(&r->sup->node, SETTING_ID_shards, will_change);
+		superseded_save(r->node, SETTING_ID_shards, will_change);
 	if (r->changes_rule)
-		superseded_save(&r->sup->node, SETTING_ID_colocate, will_change);
+		superseded_save(r->node, SETTING_ID_colocate, will_change);
 }
 
 /* As superseded_result(). */
@@ -124,9 +121,9 @@ static const char *state_name(void)
 	return course.phase < COPYING ? "checking" : "finishing";
 }
 
-void reshard_status_text(const struct supervisor *sup, struct buf *out)
+void reshard_status_text(const struct node *node, struct buf *out)
 {
-	if (!sup->node.has_reshard)
+	if (!node->has_reshard)
 		return;
 	buf_append_str(out, "reshard ");
 	append_goal(&course.r, out);
@@ -134,9 +131,9 @@ void reshard_status_text(const struct supervisor *sup, struct buf *out)
 		   course.obstacle[0] ? " for " : "", course.obstacle);
 }
 
-void reshard_status_json(const struct supervisor *sup, struct buf *out)
+void reshard_status_json(const struct node *node, struct buf *out)
 {
-	if (!sup->node.has_reshard)
+	if (!node->has_reshard)
 		return;
 	json_begin_object(out, "reshard");
 	json_put_uint(out, "from", course.r.from);
@@ -154,7 +151,7 @@ static void tell_progress(const struct reshard *r)
 	struct buf text = { 0 };
 
 	course.told_ms = clock_mono_ms();
-	reshard_status_text(r->sup, &text);
+	reshard_status_text(r->node, &text);
 	if (client)
 		admin_text(client, &text);
 	buf_free(&text);
@@ -181,7 +178,7 @@ static void tell_plan(const struct reshard *r)
 
 static void describe_count(const struct reshard *r, struct buf *out)
 {
-	const struct settings *given = &r->sup->node.given_settings;
+	const struct settings *given = &r->node->given_settings;
 	const int err = superseded_result(SETTING_ID_shards);
 
 	if (err != 0)
@@ -194,7 +191,7 @@ static void describe_count(const struct reshard *r, struct buf *out)
 
 static void describe_rule(const struct reshard *r, struct buf *out)
 {
-	const struct settings *given = &r->sup->node.given_settings;
+	const struct settings *given = &r->node->given_settings;
 	const int err = superseded_result(SETTING_ID_colocate);
 
 	if (err != 0)
@@ -219,7 +216,7 @@ static void describe_success(const struct reshard *r, struct buf *out)
 		describe_count(r, out);
 	if (r->changes_rule)
 		describe_rule(r, out);
-	if (r->sup->archiver)
+	if (archiver_report())
 		buf_append_str(out,
 			       "the archive begins a new timeline; later writes are not backed "
 			       "up until it has the new checkpoints\n");
@@ -231,14 +228,14 @@ static void finish(struct reshard *r)
 	struct admin_client *canceller = admin_find(course.canceller);
 	struct buf text = { 0 };
 
-	ev_prepare_stop(r->sup->node.loop, &course.before_sleep);
-	ev_timer_stop(r->sup->node.loop, &course.poll);
+	ev_prepare_stop(r->node->loop, &course.before_sleep);
+	ev_timer_stop(r->node->loop, &course.poll);
 	if (r->is_outdated && course.canceller == 0 && ++course.request.copies < COPIES_MAX) {
 		course.request.longest_pause_ms = r->longest_pause_ms;
-		begin(r->sup, course.request);
+		begin(course.node, course.request);
 		return;
 	}
-	r->sup->node.has_reshard = false;
+	course.node->has_reshard = false;
 	if (r->is_committed)
 		describe_success(r, &text);
 	else if (!r->failure[0])
@@ -288,11 +285,11 @@ static int examine_disk(struct disk_job *job)
 	struct statvfs fs;
 
 	(void)job;
-	if (fstatvfs(r->sup->node.dir_fd, &fs) != 0)
+	if (fstatvfs(r->node->dir_fd, &fs) != 0)
 		return -errno;
 	r->disk_free = (uint64_t)fs.f_bavail * fs.f_frsize;
 	r->disk_reserve = MIN((uint64_t)fs.f_blocks * fs.f_frsize / 16, DISK_RESERVE);
-	course.dir_refusal = log_exchange_refusal(r->sup->node.dir_fd);
+	course.dir_refusal = log_exchange_refusal(r->node->dir_fd);
 	return 0;
 }
 
@@ -306,7 +303,7 @@ static int free_memory(struct disk_job *job)
 static int remove_files(struct disk_job *job)
 {
 	(void)job;
-	return log_remove_new_dir(course.r.sup->node.dir_fd);
+	return log_remove_new_dir(course.r.node->dir_fd);
 }
 
 /* ---- the phases ---- */
@@ -327,7 +324,7 @@ static void check(struct reshard *r)
 	}
 	course.phase = PREPARING;
 	save_settings(r, true);
-	err = shard_set_create(r->sup, &r->spare, r->to);
+	err = shard_set_create(r->node, &r->spare, r->to);
 	if (err != 0)
 		reshard_fail(r, "cannot create shared memory: %s", strerror(-err));
 }
@@ -335,7 +332,7 @@ static void check(struct reshard *r)
 /* From here on, the next supervisor can take over either set of shards. */
 static void prepare(struct reshard *r)
 {
-	const int stored = shard_set_store(r->sup, &r->spare), saved = settings_result(r);
+	const int stored = shard_set_store(r->node, &r->spare), saved = settings_result(r);
 
 	checks_node(r);
 	if (stored != 0 && stored != -EAGAIN)
@@ -354,8 +351,8 @@ static void try_switch(struct reshard *r, uint64_t now_ms)
 	const char *obstacle = checks_obstacle(r);
 
 	if (obstacle) /* their settings may become outdated */
-		spawn_drop_standbys();
-	else if (!spawn_standbys(r->sup, r->to))
+		r->node->shard_hooks->prepare(r->node, 0);
+	else if (!r->node->shard_hooks->prepare(r->node, r->to))
 		obstacle = "the new processes";
 	if (!obstacle && !builder_is_current(r))
 		obstacle = "the copy to catch up";
@@ -399,9 +396,9 @@ static void copy(struct reshard *r)
 static void stop_builder(struct reshard *r)
 {
 	course.obstacle[0] = '\0';
-	spawn_drop_standbys();
-	child_signal(&r->builder.child, SIGKILL);
-	if (r->builder.child.pid != 0)
+	r->node->shard_hooks->prepare(r->node, 0);
+	service_signal(SERVICE_BUILDER, SIGKILL);
+	if (service_pid(SERVICE_BUILDER) != 0)
 		return;
 	course.phase = ENDING;
 	save_settings(r, false);
@@ -410,14 +407,14 @@ static void stop_builder(struct reshard *r)
 /* The previous archiver still reads the old files. */
 static void end(struct reshard *r)
 {
-	BH_ASSERT(r->builder.child.pid == 0 && !is_switching_shards(&r->sup->node));
+	BH_ASSERT(service_pid(SERVICE_BUILDER) == 0 && !is_switching_shards(r->node));
 	if (switch_has_old_worker(r))
 		return;
 	if (!course.is_freed) {
 		submit("freeing the memory of a reshard", free_memory);
 		return;
 	}
-	if (!shard_set_discard(&r->spare) || archiver_is_renewing(r->sup))
+	if (!shard_set_discard(&r->spare) || archiver_is_renewing())
 		return;
 	course.phase = CLEANING;
 	switch_release(r);
@@ -461,7 +458,7 @@ static void on_before_sleep(struct ev_loop *loop, ev_prepare *w, int events)
 	(void)loop;
 	(void)w;
 	(void)events;
-	if (course.awaited == 0 && !course.r.sup->node.is_now)
+	if (course.awaited == 0 && !course.r.node->is_now)
 		advance(&course.r);
 }
 
@@ -475,27 +472,28 @@ static void on_poll(struct ev_loop *loop, ev_timer *w, int events)
 
 /* ---- the command ---- */
 
-static bool is_another_rule(const struct supervisor *sup, const char *rule)
+static bool is_another_rule(const struct node *node, const char *rule)
 {
-	return strcmp(rule, sup->node.settings.colocate) != 0;
+	return strcmp(rule, node->settings.colocate) != 0;
 }
 
-static void begin(struct supervisor *sup, struct request request)
+static void begin(struct node *node, struct request request)
 {
-	course = (struct course){ .r = { .sup = sup,
-					 .from = sup->node.shards,
+	course = (struct course){ .r = { .node = node,
+					 .from = node->shards,
 					 .to = request.shards,
-					 .changes_rule = is_another_rule(sup, request.rule),
+					 .changes_rule = is_another_rule(node, request.rule),
 					 .longest_pause_ms = request.longest_pause_ms,
-					 .has_wal = sup->node.settings.appendonly },
+					 .has_wal = node->settings.appendonly },
+				  .node = node,
 				  .request = request,
 				  .told_ms = clock_mono_ms() };
 	memcpy(course.r.rule, request.rule, sizeof(request.rule));
-	sup->node.has_reshard = true;
+	node->has_reshard = true;
 	ev_prepare_init(&course.before_sleep, on_before_sleep);
-	ev_prepare_start(sup->node.loop, &course.before_sleep);
+	ev_prepare_start(node->loop, &course.before_sleep);
 	ev_timer_init(&course.poll, on_poll, POLL_S, POLL_S);
-	ev_timer_start(sup->node.loop, &course.poll);
+	ev_timer_start(node->loop, &course.poll);
 	if (course.r.changes_rule)
 		checks_rule(&course.r);
 	checks_node(&course.r);
@@ -503,11 +501,11 @@ static void begin(struct supervisor *sup, struct request request)
 		submit("examining the data directory", examine_disk);
 }
 
-static void cancel(struct admin_client *client)
+static void cancel(const struct node *node, struct admin_client *client)
 {
 	const char *refusal = NULL;
 
-	if (!client->sup->node.has_reshard)
+	if (!node->has_reshard)
 		refusal = "no reshard is running";
 	else if (course.r.is_decided)
 		refusal = "too late: the node has switched to the new shards";
@@ -518,7 +516,7 @@ static void cancel(struct admin_client *client)
 		admin_end(client, 1);
 		return;
 	}
-	course.canceller = client->id;
+	course.canceller = admin_id(client);
 	reshard_fail(&course.r, "it was cancelled");
 }
 
@@ -541,14 +539,14 @@ static bool parse_rule(struct admin_client *client, const char *word, char ret[C
 	return true;
 }
 
-static bool parse_request(struct admin_client *client, uint32_t count, const char *const *words,
-			  struct request *ret)
+static bool parse_request(const struct node *node, struct admin_client *client, uint32_t count,
+			  const char *const *words, struct request *ret)
 {
 	const char *rule = NULL;
 	uint64_t shards = 0;
 	uint32_t i = 0;
 
-	*ret = (struct request){ .client = client->id, .begun_ms = clock_mono_ms() };
+	*ret = (struct request){ .client = admin_id(client), .begun_ms = clock_mono_ms() };
 	for (; i < count; i++) {
 		if (strcmp(words[i], "--dry-run") == 0 && !ret->is_dry_run)
 			ret->is_dry_run = true;
@@ -562,29 +560,29 @@ static bool parse_request(struct admin_client *client, uint32_t count, const cha
 		admin_err(client, USAGE);
 		return false;
 	}
-	ret->shards = shards != 0 ? (uint32_t)shards : client->sup->node.shards;
-	memcpy(ret->rule, client->sup->node.settings.colocate, sizeof(ret->rule));
+	ret->shards = shards != 0 ? (uint32_t)shards : node->shards;
+	memcpy(ret->rule, node->settings.colocate, sizeof(ret->rule));
 	return !rule || parse_rule(client, rule, ret->rule);
 }
 
-void reshard_run(struct admin_client *client, uint32_t count, const char *const *words)
+void reshard_run(struct node *node, struct admin_client *client, uint32_t count,
+		 const char *const *words)
 {
-	struct supervisor *sup = client->sup;
 	struct request request;
 
 	if (count == 1 && strcmp(words[0], "--cancel") == 0) {
-		cancel(client);
-	} else if (!parse_request(client, count, words, &request)) {
+		cancel(node, client);
+	} else if (!parse_request(node, client, count, words, &request)) {
 		admin_end(client, EX_USAGE);
-	} else if (sup->node.has_reshard) {
+	} else if (node->has_reshard) {
 		admin_err(client, REFUSED "another reshard is running, to %u shards\n",
 			  course.r.to);
 		admin_end(client, EX_TEMPFAIL);
-	} else if (request.shards == sup->node.shards && !is_another_rule(sup, request.rule)) {
+	} else if (request.shards == node->shards && !is_another_rule(node, request.rule)) {
 		admin_out(client, "the node has %u shards already, and colocate '%s'\n",
-			  sup->node.shards, request.rule);
+			  node->shards, request.rule);
 		admin_end(client, 0);
 	} else {
-		begin(sup, request);
+		begin(node, request);
 	}
 }

@@ -19,24 +19,12 @@
 #include "bulkhead/base/fault.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
-#include "bulkhead/config/changes.h"
 #include "bulkhead/log/names.h"
 #include "bulkhead/mesh/page.h"
 #include "bulkhead/supervisor/disk.h"
 #include "bulkhead/supervisor/proc.h"
 
-#include "archiver.h"
-#include "cluster/sole_primary.h"
-#include "control/handshake.h"
-#include "escrow.h"
-#include "process/roles.h"
-#include "process/shutdown.h"
 #include "reshard/reshard-local.h"
-#include "reshard/reshard.h"
-#include "search/saved.h"
-#include "search/search.h"
-#include "shm/segments.h"
-#include "wal/logfiles.h"
 
 enum stage { PAUSE, DETACH, CUT, COMMIT, ATTACH, START, RESTORE, SERVE };
 
@@ -66,7 +54,7 @@ static struct {
 	uint64_t started_ms;      /* when a process was last seen starting */
 } sw;
 
-static void tell_proxies(struct supervisor *sup, enum reshard_step step)
+static void tell_proxies(const struct node *node, enum reshard_step step)
 {
 	struct buf message = { 0 };
 
@@ -74,44 +62,38 @@ static void tell_proxies(struct supervisor *sup, enum reshard_step step)
 	sw.echoes = 0;
 	buf_append(&message, &sw.order, sizeof(sw.order));
 	if (step == RESHARD_ATTACH)
-		buf_append(&message, sup->node.settings.colocate,
-			   strlen(sup->node.settings.colocate) + 1);
-	roles_broadcast(&sup->node, ROLE_PROXY, CONTROL_RESHARD, message.data, message.len, -1);
+		buf_append(&message, node->settings.colocate, strlen(node->settings.colocate) + 1);
+	roles_broadcast(node, ROLE_PROXY, CONTROL_RESHARD, message.data, message.len, -1);
 	buf_free(&message);
 }
 
-void reshard_on_echo(struct slot *slot, const struct control_message *msg)
+void reshard_on_echo(const struct node *node, const struct role_status *from,
+		     const struct control_message *msg)
 {
+	(void)node;
 	if (memcmp(msg->payload, &sw.order, sizeof(sw.order)) != 0)
 		return;
-	if (slot->role == ROLE_GOSSIP)
+	if (from->role == ROLE_GOSSIP)
 		sw.awaits_gossip = false;
 	else
-		sw.echoes |= 1u << slot->index;
+		sw.echoes |= 1u << from->index;
 }
 
-/* A proxy that has died owes none, and its successor waits for the end of the switch. */
-static struct slot *awaited_proxy(struct supervisor *sup)
+/* Returns a proxy that owes its echo, or -1. One that has died owes none, and its successor waits
+ * for the end of the switch. */
+static int awaited_proxy(const struct node *node)
 {
-	for (uint32_t i = 0; i < sup->node.proxies; i++) {
-		if (sup->proxy[i].is_granted && !(sw.echoes >> i & 1))
-			return &sup->proxy[i];
+	for (uint32_t i = 0; i < node->proxies; i++) {
+		if (role_status(node, ROLE_PROXY, i).is_granted && !(sw.echoes >> i & 1))
+			return (int)i;
 	}
-	return NULL;
+	return -1;
 }
 
 /* Returns true if all workers and gossip are in that state. */
-static bool are_shards(struct supervisor *sup, enum slot_state state)
+static bool are_shards(const struct node *node, enum slot_state state)
 {
-	struct slot *slot;
-
-	slots_each(slot, i, sup)
-	{
-		if (slot->role != ROLE_PROXY && slot->role != ROLE_SEARCH &&
-		    slot->policy.state != state)
-			return false;
-	}
-	return true;
+	return roles_are(node, ROLE_WORKER, state) && roles_are(node, ROLE_GOSSIP, state);
 }
 
 static bool has_taken(uint64_t ms)
@@ -119,28 +101,26 @@ static bool has_taken(uint64_t ms)
 	return clock_mono_ms() - sw.entered_ms > ms;
 }
 
-static struct peer_counts count_peers(const struct supervisor *sup)
+static struct peer_counts count_peers(const struct node *node)
 {
-	const struct gossippage *page = sup->node.gossip_page;
+	const struct gossippage *page = node->gossip_page;
 
-	if (!sup->node.has_gossip)
+	if (!node->has_gossip)
 		return (struct peer_counts){ 0 };
-	const unsigned good =
-		gossippage_good_peers(page, &sup->node.settings, clock_mono_ms(), NULL);
+	const unsigned good = gossippage_good_peers(page, &node->settings, clock_mono_ms(), NULL);
 
 	return (struct peer_counts){ (unsigned)page->acks[page->acks_version & 1].peers,
-				     MIN(good,
-					 (unsigned)sup->node.settings.min_replicas_to_write) };
+				     MIN(good, (unsigned)node->settings.min_replicas_to_write) };
 }
 
 /* ---- before the commit ---- */
 
 static void begin_pause(struct reshard *r)
 {
-	r->sup->node.clock_page->is_resharding = true;
-	tell_proxies(r->sup, RESHARD_PAUSE);
-	if (r->sup->node.has_gossip)
-		doorbell_kick(r->sup->segments.gossip_bell); /* peers then acknowledge at once */
+	r->node->clock_page->is_resharding = true;
+	tell_proxies(r->node, RESHARD_PAUSE);
+	if (r->node->has_gossip)
+		role_wake(r->node, ROLE_GOSSIP, 0); /* peers then acknowledge at once */
 }
 
 /* The new shards have no backlog, so a peer that lacks a write would need a state sync. */
@@ -149,8 +129,8 @@ static enum stage await_pause(struct reshard *r)
 	checks_node(r);
 	if (r->failure[0] || checks_obstacle(r))
 		return SERVE;
-	if (!awaited_proxy(r->sup) && builder_is_current(r) &&
-	    (r->attempts >= PEER_ATTEMPTS || !shutdown_has_lagging_peer(r->sup)))
+	if (awaited_proxy(r->node) < 0 && builder_is_current(r) &&
+	    (r->attempts >= PEER_ATTEMPTS || !r->node->shard_hooks->has_lagging_peer(r->node)))
 		return DETACH;
 	return has_taken((uint64_t)PAUSE_MS << MIN(r->attempts / 2, DOUBLINGS_MAX)) ? SERVE : PAUSE;
 }
@@ -158,10 +138,9 @@ static enum stage await_pause(struct reshard *r)
 /* Gossip has the peers hold their Pub/Sub messages. */
 static void begin_detach(struct reshard *r)
 {
-	tell_proxies(r->sup, RESHARD_DETACH);
-	roles_broadcast(&r->sup->node, ROLE_GOSSIP, CONTROL_RESHARD, &sw.order, sizeof(sw.order),
-			-1);
-	sw.awaits_gossip = r->sup->node.has_gossip;
+	tell_proxies(r->node, RESHARD_DETACH);
+	roles_broadcast(r->node, ROLE_GOSSIP, CONTROL_RESHARD, &sw.order, sizeof(sw.order), -1);
+	sw.awaits_gossip = r->node->has_gossip;
 }
 
 static enum stage await_detach(struct reshard *r)
@@ -169,7 +148,7 @@ static enum stage await_detach(struct reshard *r)
 	checks_node(r);
 	if (r->failure[0] || checks_obstacle(r))
 		return RESTORE;
-	if (!awaited_proxy(r->sup) && !sw.awaits_gossip)
+	if (awaited_proxy(r->node) < 0 && !sw.awaits_gossip)
 		return CUT;
 	return has_taken(STAGE_MS) ? RESTORE : DETACH;
 }
@@ -178,22 +157,15 @@ static enum stage await_detach(struct reshard *r)
 static void begin_cut(struct reshard *r)
 {
 	const struct control_reshard order = { RESHARD_CUT, r->spare.number };
-	struct slot *slot;
 
 	for (uint32_t i = 0; i < r->from; i++)
-		sw.old_worker[i] = r->sup->worker[i].pid;
-	sw.peers = count_peers(r->sup);
-	sole_primary_begin_pause(r->sup);
+		sw.old_worker[i] = role_status(r->node, ROLE_WORKER, i).pid;
+	sw.peers = count_peers(r->node);
+	sole_primary_begin_pause(r->node);
 	if (!FAULT_BREAKS("reshard.cut"))
-		roles_broadcast(&r->sup->node, ROLE_WORKER, CONTROL_RESHARD, &order, sizeof(order),
-				-1);
-	roles_broadcast(&r->sup->node, ROLE_WORKER, CONTROL_UPGRADING, NULL, 0, -1);
-	saved_indexes_ask(r->sup, SAVE_FOR_RESHARD);
-	slots_each(slot, i, r->sup)
-	{
-		if (slot->role != ROLE_PROXY)
-			slot_event(slot, SLOT_SHUTDOWN);
-	}
+		roles_broadcast(r->node, ROLE_WORKER, CONTROL_RESHARD, &order, sizeof(order), -1);
+	roles_broadcast(r->node, ROLE_WORKER, CONTROL_UPGRADING, NULL, 0, -1);
+	r->node->shard_hooks->stop(r->node, false);
 }
 
 /* Returns true once successors may take over the old shards. */
@@ -202,32 +174,27 @@ static bool end_old_workers(const struct reshard *r)
 	bool have_ended = true;
 
 	for (uint32_t i = 0; i < r->from; i++)
-		have_ended &= early_exit_end_retired(&r->sup->worker[i], sw.old_worker[i]);
+		have_ended &= early_exit_end_retired(r->node, i, sw.old_worker[i]);
 	return have_ended;
 }
 
 static enum stage await_cut(struct reshard *r)
 {
 	for (uint32_t i = 0; i < r->from && r->builder.state == RESHARD_BUILT; i++)
-		early_exit_check_retired(&r->sup->worker[i]);
-	const bool are_down = are_shards(r->sup, SLOT_DOWN);
-	struct slot *slot;
+		early_exit_check_retired(r->node, i);
+	const bool are_down = are_shards(r->node, SLOT_DOWN);
 
 	if (are_down && r->failure[0])
 		return end_old_workers(r) ? START : CUT;
 	if (are_down && r->builder.state == RESHARD_BUILT)
 		return COMMIT;
-	slots_each(slot, i, r->sup)
-	{
-		if (slot->role != ROLE_PROXY && slot->policy.state == SLOT_DRAINING &&
-		    has_taken(STAGE_MS))
-			slot_event(slot, SLOT_SHUTDOWN_NOW);
-	}
-	if (has_taken(STAGE_MS))
+	if (has_taken(STAGE_MS)) {
+		r->node->shard_hooks->stop(r->node, true);
 		reshard_fail(r, "the last writes were not copied and synced within %d s",
 			     STAGE_MS / 1000);
+	}
 	if (r->failure[0])
-		child_signal(&r->builder.child, SIGKILL); /* workers may be waiting for it */
+		service_signal(SERVICE_BUILDER, SIGKILL); /* workers may be waiting for it */
 	return CUT;
 }
 
@@ -236,7 +203,7 @@ static enum stage await_cut(struct reshard *r)
 /* Returns a negative errno if nothing has changed, and a positive one if the sync has failed. */
 static int exchange_directories(struct disk_job *job)
 {
-	const int dir_fd = sw.r->sup->node.dir_fd, err = log_exchange_new_dir(dir_fd);
+	const int dir_fd = sw.r->node->dir_fd, err = log_exchange_new_dir(dir_fd);
 
 	(void)job;
 	if (err != 0)
@@ -269,8 +236,8 @@ static void begin_commit(struct reshard *r)
 {
 	defer_old_workers(r);
 	r->is_decided = true;
-	r->sup->node.clock_page->rule_changes += r->changes_rule;
-	nodepage_prepare_shards(r->sup, r->spare.number, r->to, r->rule);
+	r->node->clock_page->rule_changes += r->changes_rule;
+	nodepage_prepare_shards(r->node, r->spare.number, r->to, r->rule);
 	sw.exchanged = r->has_wal ? -EINPROGRESS : 0;
 	sw.job = (struct disk_job){ .what = "replacing the WAL directory",
 				    .run = exchange_directories,
@@ -287,7 +254,7 @@ static enum stage await_commit(struct reshard *r)
 	if (sw.exchanged == -EINPROGRESS || (sw.exchanged < 0 && !end_old_workers(r)))
 		return COMMIT;
 	if (sw.exchanged < 0) {
-		nodepage_settle_shards(r->sup, false);
+		nodepage_settle_shards(r->node, false);
 		r->is_decided = false;
 		reshard_fail(r, "cannot replace the WAL directory: %s", strerror(-sw.exchanged));
 		return START;
@@ -297,90 +264,52 @@ static enum stage await_commit(struct reshard *r)
 	if (r->keeps_old_files)
 		log_error("reshard: cannot sync %s: %s; a power failure may undo the reshard and "
 			  "all later writes",
-			  r->sup->node.dir, strerror(sw.exchanged));
+			  r->node->dir, strerror(sw.exchanged));
 	return ATTACH;
-}
-
-/* Their proxies died after they had detached, so they hold no request. */
-static void drop_dead_links(struct supervisor *sup)
-{
-	for (uint32_t i = 0; i < sup->node.proxies; i++) {
-		for (uint32_t g = 0; g < BH_RING_GENERATIONS; g++) {
-			if (sup->segments.proxy[i].requests[g].is_dead)
-				segments_drop_requests(sup, i, &sup->segments.proxy[i].requests[g]);
-		}
-	}
-}
-
-/* Replaces everything that the supervisor has by shard. */
-static void install(struct reshard *r)
-{
-	struct supervisor *sup = r->sup;
-
-	for (uint32_t i = 0; i < r->from; i++)
-		logfiles_forget_lock(&sup->worker[i]);
-	roles_renew_workers(sup, r->to);
-	shard_set_exchange(sup, &r->spare);
-	nodepage_settle_shards(sup, true);
-	drop_dead_links(sup);
-	segments_unmap_shard_pages();
-	sup->node.shard_swaps++;
-	escrow_reset(sup);
-	if (!FAULT_BREAKS("reshard.archive"))
-		archiver_renew(sup);
-	colocate_use(r->rule);
-	settings_sync_set_shards(r->rule);
 }
 
 /* ---- after it ---- */
 
 static void begin_attach(struct reshard *r)
 {
-	struct supervisor *sup = r->sup;
+	const struct node *node = r->node;
 
-	install(r);
-	tell_proxies(sup, RESHARD_UNMAP);
-	for (uint32_t i = 0; i < sup->node.proxies; i++) {
-		if (!sup->proxy[i].is_granted)
-			continue;
-		segments_send_shards(&sup->proxy[i]);
-		handshake_send_shard_states(&sup->proxy[i]);
-	}
-	tell_proxies(sup, RESHARD_ATTACH);
+	for (uint32_t i = 0; i < r->from; i++)
+		logfiles_forget(i, true);
+	node->shard_hooks->replace(node, &r->spare, r->rule);
+	escrow_reset(node);
+	if (!FAULT_BREAKS("reshard.archive"))
+		archiver_renew(node);
+	tell_proxies(node, RESHARD_UNMAP);
+	node->shard_hooks->attach(node);
+	tell_proxies(node, RESHARD_ATTACH);
 }
 
 /* A new worker would run the old requests in a ring that its proxy has not emptied. The rings of a
  * dead proxy are dropped, because no new shard has attached to them. */
 static enum stage await_attach(struct reshard *r)
 {
-	struct slot *proxy = awaited_proxy(r->sup);
+	const int proxy = awaited_proxy(r->node);
 
-	if (proxy && has_taken(STAGE_MS))
-		slot_violation(proxy, "it did not attach to the new shards");
-	return proxy ? ATTACH : START;
+	if (proxy >= 0 && has_taken(STAGE_MS))
+		role_fail(r->node, ROLE_PROXY, (uint32_t)proxy,
+			  "it did not attach to the new shards");
+	return proxy >= 0 ? ATTACH : START;
 }
 
 static void begin_start(struct reshard *r)
 {
-	struct slot *slot;
-
-	slots_each(slot, i, r->sup)
-	{
-		if (slot->role == ROLE_PROXY || slot->role == ROLE_SEARCH)
-			continue;
-		policy_init(&slot->policy);
-		slot_event(slot, SLOT_START);
-	}
+	r->node->shard_hooks->start(r->node);
 }
 
 /* Until the peers are back, they would miss Pub/Sub messages, and writes could get NOREPLICAS. */
 static enum stage await_start(struct reshard *r)
 {
-	if (!are_shards(r->sup, SLOT_UP)) {
+	if (!are_shards(r->node, SLOT_UP)) {
 		sw.started_ms = clock_mono_ms();
 		return has_taken(STAGE_MS) ? RESTORE : START;
 	}
-	const struct peer_counts peers = count_peers(r->sup);
+	const struct peer_counts peers = count_peers(r->node);
 	const bool are_back = peers.connected >= sw.peers.connected && peers.good >= sw.peers.good;
 
 	return are_back || clock_mono_ms() - sw.started_ms > PEERS_MS ? RESTORE : START;
@@ -388,26 +317,23 @@ static enum stage await_start(struct reshard *r)
 
 static void begin_restore(struct reshard *r)
 {
-	tell_proxies(r->sup, RESHARD_RESTORE);
+	tell_proxies(r->node, RESHARD_RESTORE);
 }
 
 static enum stage await_restore(struct reshard *r)
 {
-	return !awaited_proxy(r->sup) || has_taken(STAGE_MS) ? SERVE : RESTORE;
+	return awaited_proxy(r->node) < 0 || has_taken(STAGE_MS) ? SERVE : RESTORE;
 }
 
 static void begin_serve(struct reshard *r)
 {
-	struct supervisor *sup = r->sup;
+	const struct node *node = r->node;
 
-	sup->node.clock_page->is_resharding = false;
-	tell_proxies(sup, RESHARD_RESUME);
+	node->clock_page->is_resharding = false;
+	tell_proxies(node, RESHARD_RESUME);
 	r->attempts++;
 	r->longest_pause_ms = MAX(r->longest_pause_ms, clock_mono_ms() - sw.begun_ms);
-	handshake_retry(sup);
-	search_reconcile(sup); /* the pause does not wait for it to stop or start */
-	settings_sync_continue();
-	sup->node.hooks->switched(&sup->node);
+	node->shard_hooks->resume(node);
 }
 
 /* ---- the course ---- */
@@ -431,13 +357,13 @@ static void assert_may_enter(const struct reshard *r, enum stage stage)
 {
 	/* No worker runs while the shards are replaced, and no proxy uses their rings. */
 	if (stage == COMMIT || stage == ATTACH || stage == START)
-		BH_ASSERT(are_shards(r->sup, SLOT_DOWN) && !awaited_proxy(r->sup));
+		BH_ASSERT(are_shards(r->node, SLOT_DOWN) && awaited_proxy(r->node) < 0);
 	/* It commits at most once, and either commits or fails. */
 	BH_ASSERT(stage > COMMIT || (!r->is_decided && !r->failure[0]));
 	BH_ASSERT(r->is_decided == r->is_committed && !(r->is_committed && r->failure[0]));
 	/* The node has the new shards exactly after the commit. */
 	BH_ASSERT(stage != ATTACH || r->is_committed);
-	BH_ASSERT(r->sup->node.shards == (r->is_committed && stage > ATTACH ? r->to : r->from));
+	BH_ASSERT(r->node->shards == (r->is_committed && stage > ATTACH ? r->to : r->from));
 }
 
 static void switch_enter(enum stage stage)
@@ -478,5 +404,5 @@ bool switch_has_old_worker(const struct reshard *r)
 
 void switch_release(struct reshard *r)
 {
-	tell_proxies(r->sup, RESHARD_RELEASE);
+	tell_proxies(r->node, RESHARD_RELEASE);
 }

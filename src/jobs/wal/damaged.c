@@ -1,7 +1,5 @@
 /* Invariant: files are moved only while the saved member table says that their shard is lost, so no
  * later start takes the empty shard for complete. They are never deleted. */
-#include "wal/damaged.h"
-
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -11,15 +9,11 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/log.h"
+#include "bulkhead/ipc/shardpage.h"
 #include "bulkhead/log/names.h"
 #include "bulkhead/supervisor/disk.h"
 
-#include "archiver.h"
-#include "cluster/member_file.h"
-#include "escrow.h"
-#include "operations/operations.h"
-#include "process/early_exit.h"
-#include "process/roles.h"
+#include "jobs-local.h"
 
 enum {
 	RETRY_MS = 5000,
@@ -28,23 +22,25 @@ enum {
 
 static struct move {
 	struct disk_job job;
-	struct slot *worker;
+	const struct node *node;
+	uint32_t shard;
 	enum { MOVE_IDLE, MOVE_RUNNING, MOVE_DONE } stage;
 	unsigned count;
 	uint64_t due_ms;
 	char kept[2 * LOG_NAME_BYTES]; /* below the data directory */
 } moves[BH_SHARDS_MAX];
 
-static bool is_damaged(const struct slot *slot)
+static bool is_damaged(const struct node *node, uint32_t shard)
 {
-	return slot->role == ROLE_WORKER && slot->policy.state == SLOT_HELD &&
-	       node_shard_page(&slot->sup->node, slot->index)->has_damaged_files;
+	return role_status(node, ROLE_WORKER, shard).state == SLOT_HELD &&
+	       node_shard_page(node, shard)->has_damaged_files;
 }
 
-bool damaged_awaits_repair(const struct slot *slot)
+bool damaged_awaits_repair(const struct node *node, uint32_t shard)
 {
-	return slot->sup->node.has_gossip && is_damaged(slot) &&
-	       (slot->sup->node.settings.recover == RECOVERY_PEERS || slot_is_repairing(slot));
+	return node->has_gossip && is_damaged(node, shard) &&
+	       (node->settings.recover == RECOVERY_PEERS ||
+		clockpage_is_repairing(node->clock_page, shard));
 }
 
 /* Uses one step where it can, because a start counts the shards by their directories. */
@@ -74,12 +70,12 @@ static int sync_directories(int dir)
 static int run_move(struct disk_job *job)
 {
 	struct move *m = (struct move *)job;
-	const int dir = m->worker->sup->node.dir_fd;
+	const int dir = m->node->dir_fd;
 	char name[LOG_NAME_BYTES], dated[LOG_NAME_BYTES];
 
-	snprintf(name, sizeof(name), "damaged-shard-%u", m->worker->index);
+	snprintf(name, sizeof(name), "damaged-shard-%u", m->shard);
 	log_dated_name(dated, name, clock_real_ms());
-	log_shard_dir(name, m->worker->index);
+	log_shard_dir(name, m->shard);
 	snprintf(m->kept, sizeof(m->kept), "%s", dated);
 	int err = exchange_with_empty(dir, name, m->kept);
 
@@ -97,44 +93,44 @@ static void on_moved(struct disk_job *job, int err)
 	m->stage = err == 0 ? MOVE_DONE : MOVE_IDLE;
 	if (err != 0) {
 		m->due_ms = clock_mono_ms() + RETRY_MS;
-		log_error("cannot set the damaged files of shard %u aside: %s; retrying",
-			  m->worker->index, strerror(-err));
+		log_error("cannot set the damaged files of shard %u aside: %s; retrying", m->shard,
+			  strerror(-err));
 		return;
 	}
-	log_warn("the damaged files of shard %u are kept in %s/%s%s", m->worker->index,
-		 m->worker->sup->node.dir, m->kept,
+	log_warn("the damaged files of shard %u are kept in %s/%s%s", m->shard, m->node->dir,
+		 m->kept,
 		 ++m->count < MOVES_MAX ? "" : "; this is the last attempt, so check the disk");
 }
 
-static void advance(struct move *m, struct slot *worker)
+static void advance(const struct node *node, uint32_t shard)
 {
+	const struct role_status worker = role_status(node, ROLE_WORKER, shard);
+	struct move *m = &moves[shard];
+
 	/* The escrow's agent writes the shardpage under the lock of the old directory. */
-	if (m->stage == MOVE_DONE && escrow_is_idle(worker->sup)) {
+	if (m->stage == MOVE_DONE && escrow_is_idle()) {
 		m->stage = MOVE_IDLE;
-		if (worker->policy.state != SLOT_HELD)
-			return;
-		worker->start.mode = START_COLD;
-		slot_event(worker, SLOT_RESTART);
-	} else if (m->stage == MOVE_IDLE && is_damaged(worker) && member_file_is_saved() &&
-		   !early_exit_has_stuck(worker) && m->count < MOVES_MAX &&
-		   clock_mono_ms() >= m->due_ms) {
+		if (worker.state == SLOT_HELD)
+			worker_restart(node, shard, true);
+	} else if (m->stage == MOVE_IDLE && is_damaged(node, shard) && member_file_is_saved() &&
+		   !worker.has_stuck && m->count < MOVES_MAX && clock_mono_ms() >= m->due_ms) {
 		m->job = (struct disk_job){ .what = "setting damaged files aside",
 					    .run = run_move,
 					    .done = on_moved };
-		m->worker = worker;
+		m->node = node;
+		m->shard = shard;
 		m->stage = MOVE_RUNNING;
 		disk_submit(DISK_DATA, &m->job);
 	}
 }
 
-void damaged_tick(struct supervisor *sup)
+void damaged_tick(const struct node *node)
 {
-	archiver_review_repairs(sup);
-	if (operations_judge(sup, OPERATION_REPAIR).why)
+	if (operations_judge(node, OPERATION_REPAIR).why)
 		return;
-	for (uint32_t i = 0; i < sup->node.shards; i++) {
-		if (slot_is_repairing(&sup->worker[i]))
-			advance(&moves[i], &sup->worker[i]);
+	for (uint32_t i = 0; i < node->shards; i++) {
+		if (clockpage_is_repairing(node->clock_page, i))
+			advance(node, i);
 		else
 			moves[i].count = 0;
 	}

@@ -11,8 +11,6 @@
  * Numbers have no gaps. The last one is found by looking, for what another process, or an earlier
  * one, may have done is then never forgotten.
  */
-#include "wal/logfiles.h"
-
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -29,7 +27,6 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
-#include "bulkhead/base/pools.h"
 #include "bulkhead/base/spill.h"
 #include "bulkhead/log/names.h"
 #include "bulkhead/log/newer.h"
@@ -37,16 +34,7 @@
 #include "bulkhead/supervisor/colocation.h"
 #include "bulkhead/supervisor/disk.h"
 
-#include "archiver.h"
-#include "cluster/member_file.h"
-#include "cluster/rollback_file.h"
-#include "escrow.h"
-#include "exports.h"
-#include "loader.h"
-#include "process/roles.h"
-#include "process/spawn.h"
-#include "wal/kept_spills.h"
-#include "wal/logswitch.h"
+#include "jobs-local.h"
 
 #define NEW_CHECKPOINT "checkpoint.new"
 enum { ERRNO_MAX = 4096 };
@@ -61,68 +49,59 @@ static void must_sync(int fd, const char *name)
 
 /* Under another name until all of it is on the disk: a start that was cut short leaves nothing that
  * would be taken for a log of fewer shards. */
-static void make_all(const struct supervisor *sup, uint32_t shards)
+static void make_all(const struct node *node, uint32_t shards)
 {
-	int fd = log_make_new_dir(sup->node.dir_fd, shards);
+	int fd = log_make_new_dir(node->dir_fd, shards);
 	const bool is_made =
-		fd >= 0 && renameat(sup->node.dir_fd, LOG_NEW_DIR, sup->node.dir_fd, LOG_DIR) == 0;
+		fd >= 0 && renameat(node->dir_fd, LOG_NEW_DIR, node->dir_fd, LOG_DIR) == 0;
 
 	if (!is_made && fd >= 0 && errno == ENOTEMPTY)
 		fatal(EX_CANTCREAT,
 		      "%s/" LOG_DIR " has files, but no directory shard-0; if it is a copy, check "
 		      "that it is complete and not nested in another directory",
-		      sup->node.dir);
+		      node->dir);
 	if (!is_made)
-		fatal(EX_CANTCREAT, "cannot create the directory %s/%s: %s", sup->node.dir, LOG_DIR,
+		fatal(EX_CANTCREAT, "cannot create the directory %s/%s: %s", node->dir, LOG_DIR,
 		      strerror(fd < 0 ? -fd : errno));
 	close(fd);
-	must_sync(sup->node.dir_fd, sup->node.dir);
+	must_sync(node->dir_fd, node->dir);
 }
 
 /* Another process does it, because this one parses no data. It takes as long as reading and writing
  * all of that. `options` are for bulkhead-export; unused ones are NULL. Returns true on success. */
-static bool rewrite(struct supervisor *sup, uint32_t new_shards, const char *const options[4])
+static bool rewrite(const struct node *node, uint32_t new_shards, const char *const options[4])
 {
-	char shards[16], memory[24];
-	char *argv[] = { (char *)"bulkhead-export", (char *)"--stopped",
-			 (char *)"--shards",        shards,
-			 (char *)"--memory",        memory,
-			 (char *)sup->node.dir,     (char *)options[0],
-			 (char *)options[1],        (char *)options[2],
-			 (char *)options[3],        NULL };
+	const char *const all[] = { "--shards", DECIMAL(new_shards), options[0],
+				    options[1], options[2],          options[3] };
 
-	snprintf(shards, sizeof(shards), "%u", new_shards);
-	snprintf(memory, sizeof(memory), "%" PRIu64,
-		 pool_limit(POOL_EXPORT, sup->node.settings.node_memory));
-	archiver_begin_rewrite(sup);
-	if (!exports_run_at_start(sup, argv))
+	archiver_begin_rewrite(node);
+	if (!exports_run_at_start(node, all))
 		return false;
 	archiver_end_rewrite();
 	return true;
 }
 
-static void divide_anew(struct supervisor *sup, uint32_t found)
+static void divide_anew(const struct node *node, uint32_t found)
 {
-	const uint32_t shards = (uint32_t)sup->node.settings.shards;
+	const uint32_t shards = (uint32_t)node->settings.shards;
 
-	log_info("the WAL in %s/%s has %u shards; resharding to %u", sup->node.dir, LOG_DIR, found,
+	log_info("the WAL in %s/%s has %u shards; resharding to %u", node->dir, LOG_DIR, found,
 		 shards);
-	if (!rewrite(sup, shards, (const char *[4]){ NULL }))
+	if (!rewrite(node, shards, (const char *[4]){ NULL }))
 		fatal(EX_CONFIG,
 		      "cannot reshard to %u shards: fix the error above, or set shards back to %u",
 		      shards, found);
 }
 
 /* Reads the files each time: a rolled-back load removes them, and resharding creates some. */
-static bool needs_new_rule(struct supervisor *sup)
+static bool needs_new_rule(struct node *node)
 {
-	return wal_use_rule(sup->node.dir_fd) &&
-	       colocation_choose(&sup->node, colocate_current.value);
+	return wal_use_rule(node->dir_fd) && colocation_choose(node, colocate_current.value);
 }
 
-static void change_rule(struct supervisor *sup, const char *stored)
+static void change_rule(const struct node *node, const char *stored)
 {
-	const struct settings *s = &sup->node.settings;
+	const struct settings *s = &node->settings;
 	const char *undo = cluster_mode(s).has_cluster_protocol ? "without cluster mode"
 								: "with colocate = auto";
 	char origin[16];
@@ -139,23 +118,23 @@ static void change_rule(struct supervisor *sup, const char *stored)
 		      "Start it %s and let it catch up. If a majority has the new rule already, "
 		      "give it a new data directory instead, so that it copies their data",
 		      s->colocate, undo);
-	member_file_begin_rule_change(sup, stored);
+	member_file_begin_rule_change(node, stored);
 	if (cluster_mode(s).is_member && cluster_mode(s).has_all_keys && colocation_is_complete())
 		colocation_note_complete(); /* so that it can change back from the empty rule */
-	log_info("the WAL in %s/%s has colocate '%s'; rewriting it for '%s'", sup->node.dir,
-		 LOG_DIR, stored, s->colocate);
+	log_info("the WAL in %s/%s has colocate '%s'; rewriting it for '%s'", node->dir, LOG_DIR,
+		 stored, s->colocate);
 	snprintf(origin, sizeof(origin), "%u",
 		 cluster_mode(s).is_member ? member_file_origin(stored, s->colocate) : 0);
-	if (!rewrite(sup, (uint32_t)s->shards,
+	if (!rewrite(node, (uint32_t)s->shards,
 		     (const char *[4]){ "--colocate", s->colocate, "--origin", origin }))
 		fatal(EX_CONFIG, "cannot change colocate: fix the error above, or start %s", undo);
 }
 
 /* Somebody may have turned the log off and forgotten that the configuration turns it on. Unless
  * there is an RDB file to load, the server would come up empty. */
-static void tell_of_old_logs(const struct supervisor *sup)
+static void tell_of_old_logs(const struct node *node)
 {
-	int fd = openat(sup->node.dir_fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	int fd = openat(node->dir_fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	DIR *d = fd >= 0 ? fdopendir(fd) : NULL;
 	struct dirent *entry;
 	char newest[256] = "";
@@ -171,53 +150,53 @@ static void tell_of_old_logs(const struct supervisor *sup)
 			snprintf(newest, sizeof(newest), "%s", entry->d_name);
 	}
 	closedir(d);
-	if (newest[0] && !sup->loader)
+	if (newest[0] && !loader_is_pending())
 		fatal(EX_CONFIG,
 		      "the server has run with appendonly = no and has saved nothing. Rename %s/%s "
 		      "to " LOG_DIR " to load the data from before that, or move it away to start "
 		      "empty",
-		      sup->node.dir, newest);
+		      node->dir, newest);
 	if (newest[0])
 		log_warn("starting a new WAL: the WAL was disabled earlier, and its old files are "
 			 "in %s/%s; they are not loaded",
-			 sup->node.dir, newest);
+			 node->dir, newest);
 }
 
-void logfiles_open(struct supervisor *sup)
+void logfiles_open(struct node *node)
 {
-	struct settings *s = &sup->node.settings;
-	uint32_t found = log_count_shards(sup->node.dir_fd);
+	struct settings *s = &node->settings;
+	uint32_t found = log_count_shards(node->dir_fd);
 
-	log_refuse_newer(sup->node.dir_fd, sup->node.dir);
-	member_file_review_rule_change(sup, wal_use_rule(sup->node.dir_fd) ? colocate_current.value
-									   : NULL);
-	loader_find(sup);
+	log_refuse_newer(node->dir_fd, node->dir);
+	member_file_review_rule_change(node,
+				       wal_use_rule(node->dir_fd) ? colocate_current.value : NULL);
+	loader_find(node);
 	if (!s->appendonly)
 		return;
 	if (found == 0) {
-		tell_of_old_logs(sup);
-		make_all(sup, (uint32_t)s->shards);
+		tell_of_old_logs(node);
+		make_all(node, (uint32_t)s->shards);
 		return;
 	}
 	/* Undoes an unfinished conversion. The workers refuse data that stays a member's. */
-	if (!cluster_mode(s).is_member && member_file_exists(sup) &&
-	    rewrite(sup, found, (const char *[4]){ "--standalone" }))
-		member_file_remove(sup);
+	if (!cluster_mode(s).is_member && member_file_exists(node) &&
+	    rewrite(node, found, (const char *[4]){ "--standalone" }))
+		member_file_remove(node);
 	if (!cluster_mode(s).is_member &&
-	    faccessat(sup->node.dir_fd, LOG_DIR "/" WAL_DETACHED_NAME, F_OK, 0) == 0 &&
-	    !rewrite(sup, found, (const char *[4]){ "--standalone" }))
+	    faccessat(node->dir_fd, LOG_DIR "/" WAL_DETACHED_NAME, F_OK, 0) == 0 &&
+	    !rewrite(node, found, (const char *[4]){ "--standalone" }))
 		fatal(EX_CONFIG, "cannot make the restored data standalone: fix the error above");
 	if (found != (uint32_t)s->shards && s->is_auto[SETTING_ID_shards]) {
-		log_info("shards: %u, taken from the WAL in %s", found, sup->node.dir);
+		log_info("shards: %u, taken from the WAL in %s", found, node->dir);
 		s->shards = (int)found;
 	}
-	if (needs_new_rule(sup) && member_file_may_owe_writes(sup) &&
+	if (needs_new_rule(node) && member_file_may_owe_writes(node) &&
 	    !member_file_may_lack_partitions())
-		colocation_postpone(&sup->node, colocate_current.value);
-	if (found != (uint32_t)s->shards && !needs_new_rule(sup))
-		divide_anew(sup, found);
-	if (needs_new_rule(sup))
-		change_rule(sup, colocate_current.value);
+		colocation_postpone(node, colocate_current.value);
+	if (found != (uint32_t)s->shards && !needs_new_rule(node))
+		divide_anew(node, found);
+	if (needs_new_rule(node))
+		change_rule(node, colocate_current.value);
 }
 
 /* ---- files ---------------------------------------------------------------------------------- */
@@ -227,13 +206,21 @@ static int open_directory(int dir)
 	return log_open_name(dir, ".", O_RDONLY | O_DIRECTORY);
 }
 
+static struct shard_files {
+	/* A copy of the descriptor by which the worker locks its directory. It stays open for the
+	 * successor. */
+	int lock;
+	bool has_lock;
+	bool awaits_base; /* the worker is told when its new log counts */
+} shards_files[BH_SHARDS_MAX];
+
 /* A worker's request, as a job of the queue DISK_DATA. */
 struct request {
 	struct disk_job job;
-	struct slot *worker;
+	const struct node *node;
 	uint32_t shard, generation;
 	int dir_fd;        /* the server's */
-	int lock;          /* LOG_DIRECTORY: a copy of the slot's wal_lock, or -1 */
+	int lock;          /* LOG_DIRECTORY: a copy of the shard's lock, or -1 */
 	struct stat spill; /* LOG_SPILL: of the file */
 	struct archive_backlog backlog;
 	struct control_log answer;
@@ -391,73 +378,84 @@ static bool is_expected(uint32_t request, int err)
 	       (err == -EBUSY && request == LOG_REMOVE) || request == LOG_SPILL;
 }
 
-static void answer_to(struct slot *worker, struct control_log *answer, int fd)
+static void answer_to(const struct node *node, uint32_t shard, struct control_log *answer, int fd)
 {
 	if (fd < 0)
 		answer->error = -fd;
-	channel_send(&worker->channel, fd >= 0 ? CONTROL_LOG_FILE : CONTROL_LOG_TOLD, answer,
-		     sizeof(*answer), fd >= 0 ? fd : -1);
+	role_send(node, ROLE_WORKER, shard, fd >= 0 ? CONTROL_LOG_FILE : CONTROL_LOG_TOLD, answer,
+		  sizeof(*answer), fd >= 0 ? fd : -1);
 }
 
-void logfiles_answer_base(struct supervisor *sup)
+void logfiles_answer_base(const struct node *node)
 {
-	for (uint32_t i = 0; i < sup->node.shards; i++) {
+	for (uint32_t i = 0; i < node->shards; i++) {
 		struct control_log answer = { .request = LOG_BASE };
 
-		if (!sup->worker[i].awaits_base || !sup->worker[i].is_granted)
+		if (!shards_files[i].awaits_base || !role_status(node, ROLE_WORKER, i).is_granted)
 			continue;
-		sup->worker[i].awaits_base = false;
-		answer_to(&sup->worker[i], &answer, sup->node.dir_fd);
+		shards_files[i].awaits_base = false;
+		answer_to(node, i, &answer, node->dir_fd);
 	}
 }
 
 /* About a new log as a whole. */
-static void asked_about_log(struct slot *worker, const struct control_log *request)
+static void asked_about_log(const struct node *node, uint32_t shard,
+			    const struct control_log *request)
 {
 	if (request->request == LOG_GIVE_UP) {
-		log_error("%s cannot create its WAL", slot_name(worker));
-		logswitch_give_up(worker->sup, request->number > 0 && request->number < ERRNO_MAX
-						       ? (int)request->number
-						       : EIO);
+		log_error("%s cannot create its WAL", role_slot_name(ROLE_WORKER, shard));
+		logswitch_give_up(request->number > 0 && request->number < ERRNO_MAX
+					  ? (int)request->number
+					  : EIO);
 		return;
 	}
-	worker->awaits_base = true;
-	if (logswitch_saved(worker))
-		logfiles_answer_base(worker->sup);
+	shards_files[shard].awaits_base = true;
+	if (logswitch_saved(node, shard))
+		logfiles_answer_base(node);
 }
 
-void logfiles_unlock(struct slot *worker)
+void logfiles_unlock(const struct node *node, uint32_t shard)
 {
-	disk_cancel(worker);
-	if (worker->wal_lock >= 0 && !early_exit_has_stuck(worker))
-		(void)flock(worker->wal_lock, LOCK_UN);
+	const struct shard_files *files = &shards_files[shard];
+
+	disk_cancel(files);
+	if (files->has_lock && !role_status(node, ROLE_WORKER, shard).has_stuck)
+		(void)flock(files->lock, LOCK_UN);
 }
 
-void logfiles_tick(struct supervisor *sup)
+void logfiles_tick(const struct node *node)
 {
-	kept_spills_trim(sup);
-	for (uint32_t i = 0; i < sup->node.shards; i++) {
-		if (sup->worker[i].pid == 0)
-			logfiles_unlock(&sup->worker[i]);
+	kept_spills_trim(node);
+	for (uint32_t i = 0; i < node->shards; i++) {
+		if (role_status(node, ROLE_WORKER, i).pid == 0)
+			logfiles_unlock(node, i);
 	}
 }
 
-void logfiles_forget_lock(struct slot *worker)
+static void set_lock(struct shard_files *files, int fd)
 {
-	if (worker->wal_lock >= 0)
-		close(worker->wal_lock);
-	worker->wal_lock = -1;
+	if (files->has_lock)
+		close(files->lock);
+	files->lock = fd;
+	files->has_lock = fd >= 0;
 }
 
-static void answer_lock(struct slot *worker, struct control_log *answer)
+void logfiles_forget(uint32_t shard, bool has_new_dir)
 {
-	int fd = worker->wal_lock >= 0 ? worker->wal_lock : -ENOENT;
+	shards_files[shard].awaits_base = false;
+	if (has_new_dir)
+		set_lock(&shards_files[shard], -1);
+}
+
+static void answer_lock(const struct node *node, uint32_t shard, struct control_log *answer)
+{
+	int fd = shards_files[shard].has_lock ? shards_files[shard].lock : -ENOENT;
 
 	if (fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) != 0)
 		fd = -errno;
 	if (fd == -EWOULDBLOCK)
-		escrow_yield(worker->sup);
-	answer_to(worker, answer, fd);
+		escrow_yield();
+	answer_to(node, shard, answer, fd);
 }
 
 /* Returns the result of the request. */
@@ -481,8 +479,8 @@ static int run_request(struct disk_job *job)
 	const int fd = dir < 0 ? -errno : identify_spill(r, perform(r, dir));
 
 	if (fd < 0 && !is_expected(r->answer.request, fd))
-		log_warn("%s/%s, file %" PRIu64 ": %s", r->worker->sup->node.dir, name,
-			 r->answer.number, strerror(-fd));
+		log_warn("%s/%s, file %" PRIu64 ": %s", r->node->dir, name, r->answer.number,
+			 strerror(-fd));
 	if (dir >= 0)
 		close(dir);
 	return fd;
@@ -497,11 +495,8 @@ static int run_without_log(struct disk_job *job)
 
 static void dispose(const struct request *r, int fd, bool is_wanted)
 {
-	struct slot *worker = r->worker;
-
 	if (r->answer.request == LOG_DIRECTORY && is_wanted) {
-		logfiles_forget_lock(worker);
-		worker->wal_lock = fd;
+		set_lock(&shards_files[r->shard], fd);
 	} else if (r->answer.request == LOG_REMOVE || r->answer.request == LOG_CHECKPOINT_DROP) {
 		disk_release(DISK_DATA, fd);
 	} else {
@@ -512,68 +507,75 @@ static void dispose(const struct request *r, int fd, bool is_wanted)
 static void on_request_done(struct disk_job *job, int fd)
 {
 	struct request *r = (struct request *)job;
-	struct slot *worker = r->worker;
-	const bool is_wanted = worker->generation == r->generation && worker->is_granted;
+	const struct node *node = r->node;
+	const uint32_t shard = r->shard;
+	const struct role_status worker = role_status(node, ROLE_WORKER, shard);
+	const bool is_wanted = worker.generation == r->generation && worker.is_granted;
 	const bool is_spill = is_wanted && fd >= 0 && r->answer.request == LOG_SPILL;
 
 	if (r->backlog.is_exceeded)
-		archiver_note_gap(worker->sup);
+		archiver_note_gap(node);
 	if (is_wanted)
-		answer_to(worker, &r->answer,
-			  is_spill ? kept_spills_put(worker, fd, &r->spill) : fd);
+		answer_to(node, shard, &r->answer,
+			  is_spill ? kept_spills_put(node, shard, fd, &r->spill) : fd);
 	if (fd >= 0 && !is_spill)
 		dispose(r, fd, is_wanted);
 	if (r->lock >= 0)
 		close(r->lock);
 	/* The job may have taken the lock again after its worker's death. */
-	if (r->answer.request == LOG_DIRECTORY && worker->pid == 0)
-		logfiles_unlock(worker);
+	if (r->answer.request == LOG_DIRECTORY && worker.pid == 0)
+		logfiles_unlock(node, shard);
 	mem_free(r);
 }
 
-static void submit(struct slot *worker, const struct control_log *answer)
+static void submit(const struct node *node, const struct role_status *from,
+		   const struct control_log *answer)
 {
-	const bool needs_lock = answer->request == LOG_DIRECTORY && worker->wal_lock >= 0;
+	struct shard_files *files = &shards_files[from->index];
+	const bool needs_lock = answer->request == LOG_DIRECTORY && files->has_lock;
 	struct request *r = mem_alloc(sizeof(*r));
 
 	*r = (struct request){
 		.job = { .what = "opening or removing a WAL file",
-			 .run = worker->log != 0 ? run_request : run_without_log,
+			 .run = from->log != 0 ? run_request : run_without_log,
 			 .done = on_request_done,
-			 .owner = worker },
-		.worker = worker,
-		.shard = worker->index,
-		.generation = worker->generation,
-		.dir_fd = worker->sup->node.dir_fd,
-		.lock = needs_lock ? fcntl(worker->wal_lock, F_DUPFD_CLOEXEC, 0) : -1,
-		.backlog = archiver_backlog(worker->sup, worker->index),
+			 .owner = files },
+		.node = node,
+		.shard = from->index,
+		.generation = from->generation,
+		.dir_fd = node->dir_fd,
+		.lock = needs_lock ? fcntl(files->lock, F_DUPFD_CLOEXEC, 0) : -1,
+		.backlog = archiver_backlog(node, from->index),
 		.answer = *answer,
 	};
 	disk_submit(DISK_DATA, &r->job);
 }
 
-void logfiles_asked(struct slot *worker, const struct control_log *request)
+void logfiles_asked(const struct node *node, const struct role_status *from,
+		    const struct control_message *msg)
 {
+	const struct control_log *request = (const void *)msg->payload;
+	const uint32_t shard = from->index;
 	struct control_log answer = { .request = request->request, .number = request->number };
 
-	if ((worker->log == 0 && request->request != LOG_SPILL) ||
+	if ((from->log == 0 && request->request != LOG_SPILL) ||
 	    request->request >= LOG_REQUEST__COUNT) {
-		slot_violation(worker, "it requested a nonexistent WAL file");
+		role_fail(node, ROLE_WORKER, shard, "it requested a nonexistent WAL file");
 		return;
 	}
 	if (request->request == LOG_BASE || request->request == LOG_GIVE_UP)
-		asked_about_log(worker, request);
+		asked_about_log(node, shard, request);
 	else if (request->request == LOG_LOCK)
-		answer_lock(worker, &answer);
+		answer_lock(node, shard, &answer);
 	else if (request->request == LOG_SPILL && request->number == SPILL_OF_PREDECESSOR)
-		answer_to(worker, &answer, kept_spills_get(worker));
+		answer_to(node, shard, &answer, kept_spills_get(shard));
 	else if ((request->request == LOG_DIRECTORY || request->request == LOG_SPILL) &&
-		 early_exit_has_stuck(worker))
-		answer_to(worker, &answer, -EWOULDBLOCK);
-	else if (request->request == LOG_REMOVE && exports_hold_files(worker->sup))
-		answer_to(worker, &answer, -EAGAIN);
-	else if (worker->log == 0 && kept_spills_is_unnamed(worker))
-		answer_to(worker, &answer, kept_spills_get(worker));
+		 from->has_stuck)
+		answer_to(node, shard, &answer, -EWOULDBLOCK);
+	else if (request->request == LOG_REMOVE && exports_hold_files())
+		answer_to(node, shard, &answer, -EAGAIN);
+	else if (from->log == 0 && kept_spills_is_unnamed(shard))
+		answer_to(node, shard, &answer, kept_spills_get(shard));
 	else
-		submit(worker, &answer);
+		submit(node, from, &answer);
 }

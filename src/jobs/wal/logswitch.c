@@ -1,5 +1,3 @@
-#include "wal/logswitch.h"
-
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -13,10 +11,7 @@
 #include "bulkhead/log/names.h"
 #include "bulkhead/supervisor/disk.h"
 
-#include "loader_wal.h"
-#include "operations/operations.h"
-#include "process/roles.h"
-#include "wal/logfiles.h"
+#include "jobs-local.h"
 
 #define WITHOUT_LOG "appendonly = no\n"
 
@@ -29,30 +24,30 @@ static uint64_t delay_end_ms; /* monotonic; 0: no change waits for a save */
 /* The job that leads to the next state; there is at most one. */
 static struct {
 	struct disk_job job;
-	struct supervisor *sup;
+	const struct node *node;
 } step;
 
-static void publish_state(struct supervisor *sup, enum logswitch_state state)
+static void publish_state(const struct node *node, enum logswitch_state state)
 {
-	atomic_store_explicit(&sup->segments.node_map->log,
-			      (uint64_t)sup->log.number << STATE_BITS | state,
+	atomic_store_explicit(nodepage_wal_state(node),
+			      (uint64_t)logswitch.number << STATE_BITS | state,
 			      memory_order_release);
 }
 
-static void set_state(struct supervisor *sup, enum logswitch_state state)
+static void set_state(const struct node *node, enum logswitch_state state)
 {
-	sup->log.state = state;
-	sup->log.is_busy = false;
-	publish_state(sup, state);
+	logswitch.state = state;
+	logswitch.is_busy = false;
+	publish_state(node, state);
 }
 
 /* The state stays as it is until `done` sets it. */
-static void submit(struct supervisor *sup, const char *what, int (*run)(struct disk_job *job),
+static void submit(const struct node *node, const char *what, int (*run)(struct disk_job *job),
 		   void (*done)(struct disk_job *job, int err))
 {
-	BH_ASSERT(!sup->log.is_busy);
-	sup->log.is_busy = true;
-	step.sup = sup;
+	BH_ASSERT(!logswitch.is_busy);
+	logswitch.is_busy = true;
+	step.node = node;
 	step.job = (struct disk_job){ .what = what, .run = run, .done = done };
 	disk_submit(DISK_DATA, &step.job);
 }
@@ -62,24 +57,24 @@ static void submit(struct supervisor *sup, const char *what, int (*run)(struct d
 static int remove_new(struct disk_job *job)
 {
 	(void)job;
-	return log_remove_new_dir(step.sup->node.dir_fd);
+	return log_remove_new_dir(step.node->dir_fd);
 }
 
 static void on_removed(struct disk_job *job, int err)
 {
 	(void)job;
-	BH_ASSERT(step.sup->log.state == LOGSWITCH_ABANDONED);
+	BH_ASSERT(logswitch.state == LOGSWITCH_ABANDONED);
 	if (err != 0)
-		log_warn("cannot remove %s/%s", step.sup->node.dir, LOG_NEW_DIR);
-	set_state(step.sup, LOGSWITCH_OFF);
+		log_warn("cannot remove %s/%s", step.node->dir, LOG_NEW_DIR);
+	set_state(step.node, LOGSWITCH_OFF);
 }
 
 /* ---- the beginning -------------------------------------------------------------------------- */
 
 /* 0 or a negative errno. */
-static int make_new(const struct supervisor *sup)
+static int make_new(const struct node *node)
 {
-	int fd = log_make_new_dir(sup->node.dir_fd, sup->node.shards);
+	int fd = log_make_new_dir(node->dir_fd, node->shards);
 
 	if (fd < 0)
 		return fd;
@@ -88,79 +83,79 @@ static int make_new(const struct supervisor *sup)
 	return 0;
 }
 
-static void begin(struct supervisor *sup)
+static void begin(const struct node *node)
 {
-	BH_ASSERT(sup->log.state == LOGSWITCH_OFF);
-	sup->log.number++;
-	sup->log.saved = 0;
-	set_state(sup, LOGSWITCH_BEGINS);
+	BH_ASSERT(logswitch.state == LOGSWITCH_OFF);
+	logswitch.number++;
+	logswitch.saved = 0;
+	set_state(node, LOGSWITCH_BEGINS);
 	log_info("enabling the WAL in %s/%s; the data is in memory only until every shard has a "
 		 "checkpoint there",
-		 sup->node.dir, LOG_NEW_DIR);
+		 node->dir, LOG_NEW_DIR);
 }
 
 static int prepare_wal(struct disk_job *job)
 {
 	(void)job;
-	return make_new(step.sup);
+	return make_new(step.node);
 }
 
 static void on_prepared(struct disk_job *job, int err)
 {
 	(void)job;
 	if (err == 0) {
-		begin(step.sup);
+		begin(step.node);
 	} else {
-		set_state(step.sup, LOGSWITCH_OFF);
-		logswitch_give_up(step.sup, -err);
+		set_state(step.node, LOGSWITCH_OFF);
+		logswitch_give_up(-err);
 	}
-	logswitch_turn(step.sup);
+	logswitch_turn(step.node);
 }
 
-void logswitch_give_up(struct supervisor *sup, int error)
+void logswitch_give_up(int error)
 {
-	bool is_beginning = sup->log.state == LOGSWITCH_BEGINS || sup->log.state == LOGSWITCH_OFF;
+	bool is_beginning = logswitch.state == LOGSWITCH_BEGINS || logswitch.state == LOGSWITCH_OFF;
 
-	if (!is_beginning || sup->log.error != 0)
+	if (!is_beginning || logswitch.error != 0)
 		return;
-	sup->log.error = error;
+	logswitch.error = error;
 	log_error("cannot enable the WAL: %s; appendonly is reset to no, and the data remains "
 		  "in memory only",
 		  strerror(error));
 }
 
-void logswitch_set_back(struct supervisor *sup, const char *error)
+void logswitch_set_back(const char *error)
 {
-	sup->log.is_set_back = false;
+	logswitch.is_set_back = false;
 	if (error)
 		log_warn("cannot reset appendonly yet: %s", error);
 }
 
 /* In one step, whatever there was before; a power failure leaves one or the other. Workers sync the
  * name before they say that it counts. */
-static int make_it_count(const struct supervisor *sup)
+static int make_it_count(const struct node *node)
 {
 	char name[LOG_NAME_BYTES];
 	int err;
 
-	if (renameat(sup->node.dir_fd, LOG_NEW_DIR, sup->node.dir_fd, LOG_DIR) == 0)
+	if (renameat(node->dir_fd, LOG_NEW_DIR, node->dir_fd, LOG_DIR) == 0)
 		return 0;
 	/* The old WAL must never be named LOG_NEW_DIR, which a start after a crash removes. */
 	loader_wal_retired_name(name);
-	if (renameat(sup->node.dir_fd, LOG_NEW_DIR, sup->node.dir_fd, name) != 0)
+	if (renameat(node->dir_fd, LOG_NEW_DIR, node->dir_fd, name) != 0)
 		return -errno;
-	if (renameat2(sup->node.dir_fd, name, sup->node.dir_fd, LOG_DIR, RENAME_EXCHANGE) != 0) {
+	if (renameat2(node->dir_fd, name, node->dir_fd, LOG_DIR, RENAME_EXCHANGE) != 0) {
 		err = -errno;
-		(void)renameat(sup->node.dir_fd, name, sup->node.dir_fd, LOG_NEW_DIR);
+		(void)renameat(node->dir_fd, name, node->dir_fd, LOG_NEW_DIR);
 		return err;
 	}
-	loader_wal_log_retired(sup->node.dir, name);
+	loader_wal_log_retired(node->dir, name);
 	return 0;
 }
 
 static int activate_wal(struct disk_job *job)
 {
-	const int err = make_it_count(step.sup);
+	const int err = make_it_count(step.node);
 
 	(void)job;
 	if (err == 0)
@@ -170,71 +165,68 @@ static int activate_wal(struct disk_job *job)
 
 static void on_activated(struct disk_job *job, int err)
 {
-	struct supervisor *sup = step.sup;
+	const struct node *node = step.node;
 
 	(void)job;
-	BH_ASSERT(sup->log.state == LOGSWITCH_BEGINS);
+	BH_ASSERT(logswitch.state == LOGSWITCH_BEGINS);
 	if (err != 0) {
-		set_state(sup, LOGSWITCH_BEGINS);
-		logswitch_give_up(sup, -err);
+		set_state(node, LOGSWITCH_BEGINS);
+		logswitch_give_up(-err);
 		return;
 	}
-	set_state(sup, LOGSWITCH_WHOLE);
-	log_info("all shards have a checkpoint: the WAL in %s/%s is now in effect", sup->node.dir,
+	set_state(node, LOGSWITCH_WHOLE);
+	log_info("all shards have a checkpoint: the WAL in %s/%s is now in effect", node->dir,
 		 LOG_DIR);
-	logfiles_answer_base(sup);
+	logfiles_answer_base(node);
 }
 
-bool logswitch_saved(struct slot *worker)
+bool logswitch_saved(const struct node *node, uint32_t shard)
 {
-	struct supervisor *sup = worker->sup;
-	uint64_t all =
-		sup->node.shards == BH_SHARDS_MAX ? UINT64_MAX : (1ull << sup->node.shards) - 1;
+	uint64_t all = node->shards == BH_SHARDS_MAX ? UINT64_MAX : (1ull << node->shards) - 1;
 
-	if (sup->log.state != LOGSWITCH_BEGINS || sup->log.error != 0 || sup->log.is_busy)
-		return sup->log.state == LOGSWITCH_WHOLE;
-	sup->log.saved |= 1ull << worker->index;
-	if (sup->log.saved != all)
+	if (logswitch.state != LOGSWITCH_BEGINS || logswitch.error != 0 || logswitch.is_busy)
+		return logswitch.state == LOGSWITCH_WHOLE;
+	logswitch.saved |= 1ull << shard;
+	if (logswitch.saved != all)
 		return false;
 	/* For a supervisor that finds it so: whatever has the name now is not to be continued. */
-	publish_state(sup, LOGSWITCH_ENDS);
-	submit(sup, "renaming the new WAL", activate_wal, on_activated);
+	publish_state(node, LOGSWITCH_ENDS);
+	submit(node, "renaming the new WAL", activate_wal, on_activated);
 	return false;
 }
 
 /* ---- workers -------------------------------------------------------------------------------- */
 
-static uint32_t number_now(const struct supervisor *sup)
+static uint32_t number_now(void)
 {
-	return logswitch_is_on(sup) ? sup->log.number : 0;
+	return logswitch_is_on() ? logswitch.number : 0;
 }
 
-void logswitch_greet(struct slot *worker, struct control_go *go)
+uint32_t logswitch_greet(const struct node *node, uint32_t shard, struct control_go *go)
 {
-	if (worker->log != number_now(worker->sup))
-		logfiles_forget_lock(worker);
-	worker->log = go->log = number_now(worker->sup);
-	go->log_is_new = worker->sup->log.state == LOGSWITCH_BEGINS;
-	worker->awaits_base = false;
+	go->log = number_now();
+	go->log_is_new = logswitch.state == LOGSWITCH_BEGINS;
+	logfiles_forget(shard, role_status(node, ROLE_WORKER, shard).log != go->log);
+	return go->log;
 }
 
 /* False: some have another log than they should. One that is held has none. */
-static bool have_all_followed(struct supervisor *sup)
+static bool have_all_followed(const struct node *node)
 {
-	uint32_t number = number_now(sup);
+	uint32_t number = number_now();
 
-	for (uint32_t i = 0; i < sup->node.shards; i++) {
-		struct slot *worker = &sup->worker[i];
+	for (uint32_t i = 0; i < node->shards; i++) {
+		const struct role_status worker = role_status(node, ROLE_WORKER, i);
 
-		if (worker->policy.state == SLOT_HELD)
+		if (worker.state == SLOT_HELD)
 			continue;
-		if (worker->policy.state != SLOT_UP)
+		if (worker.state != SLOT_UP)
 			return false;
-		if (worker->log == number)
+		if (worker.log == number)
 			continue;
-		log_info("%s: restarting %s a WAL", slot_label(worker),
-			 number != 0 ? "with" : "without");
-		slot_event(worker, SLOT_RESTART);
+		log_info("worker %u (pid %d, generation %u): restarting %s a WAL", i,
+			 (int)worker.pid, worker.generation, number != 0 ? "with" : "without");
+		worker_restart(node, i, false);
 		return false;
 	}
 	return true;
@@ -242,45 +234,45 @@ static bool have_all_followed(struct supervisor *sup)
 
 /* ---- the states ----------------------------------------------------------------------------- */
 
-static void follow_setting(struct supervisor *sup)
+static void follow_setting(const struct node *node)
 {
-	bool is_wanted = sup->node.settings.appendonly;
+	bool is_wanted = node->settings.appendonly;
 
 	if (!is_wanted)
-		sup->log.error = 0;
-	if (is_wanted && sup->log.state == LOGSWITCH_OFF && sup->log.error == 0)
-		submit(sup, "creating the WAL directories", prepare_wal, on_prepared);
-	if (sup->log.error != 0 && !sup->log.is_set_back) {
-		sup->log.is_set_back = true;
-		sup->node.hooks->change_settings(&sup->node, WITHOUT_LOG, strlen(WITHOUT_LOG));
+		logswitch.error = 0;
+	if (is_wanted && logswitch.state == LOGSWITCH_OFF && logswitch.error == 0)
+		submit(node, "creating the WAL directories", prepare_wal, on_prepared);
+	if (logswitch.error != 0 && !logswitch.is_set_back) {
+		logswitch.is_set_back = true;
+		node->hooks->change_settings(node, WITHOUT_LOG, strlen(WITHOUT_LOG));
 	}
-	if (!is_wanted && sup->log.state == LOGSWITCH_BEGINS) {
-		set_state(sup, LOGSWITCH_ABANDONED);
-	} else if (!is_wanted && sup->log.state == LOGSWITCH_WHOLE) {
-		set_state(sup, LOGSWITCH_ENDS);
+	if (!is_wanted && logswitch.state == LOGSWITCH_BEGINS) {
+		set_state(node, LOGSWITCH_ABANDONED);
+	} else if (!is_wanted && logswitch.state == LOGSWITCH_WHOLE) {
+		set_state(node, LOGSWITCH_ENDS);
 	}
 }
 
-static struct conflict judge(const struct supervisor *sup, bool appendonly)
+static struct conflict judge(const struct node *node, bool appendonly)
 {
-	return operations_judge(sup, appendonly ? OPERATION_WAL_ENABLE : OPERATION_WAL_DISABLE);
+	return operations_judge(node, appendonly ? OPERATION_WAL_ENABLE : OPERATION_WAL_DISABLE);
 }
 
-static bool awaits_save(const struct supervisor *sup, bool appendonly)
+static bool awaits_save(const struct node *node, bool appendonly)
 {
-	const struct conflict conflict = judge(sup, appendonly);
+	const struct conflict conflict = judge(node, appendonly);
 
-	return appendonly != sup->node.settings.appendonly && conflict.why &&
+	return appendonly != node->settings.appendonly && conflict.why &&
 	       conflict.rival == OPERATION_SAVE_REQUEST;
 }
 
-bool logswitch_delays_change(const struct supervisor *sup, bool appendonly)
+bool logswitch_delays_change(const struct node *node, bool appendonly)
 {
 	const uint64_t now_ms = clock_mono_ms();
 
 	if (delay_end_ms == 0)
 		delay_end_ms = now_ms + SAVE_WAIT_MS;
-	if (now_ms >= delay_end_ms || !awaits_save(sup, appendonly))
+	if (now_ms >= delay_end_ms || !awaits_save(node, appendonly))
 		delay_end_ms = 0;
 	return logswitch_has_delayed_change();
 }
@@ -290,71 +282,71 @@ bool logswitch_has_delayed_change(void)
 	return delay_end_ms != 0;
 }
 
-const char *logswitch_refusal(const struct supervisor *sup, bool appendonly)
+const char *logswitch_refusal(const struct node *node, bool appendonly)
 {
 	static char text[128];
 
-	if (appendonly == sup->node.settings.appendonly)
+	if (appendonly == node->settings.appendonly)
 		return NULL;
-	const struct conflict conflict = judge(sup, appendonly);
+	const struct conflict conflict = judge(node, appendonly);
 
-	if (conflict.verdict != CONFLICT_REFUSE && !awaits_save(sup, appendonly))
+	if (conflict.verdict != CONFLICT_REFUSE && !awaits_save(node, appendonly))
 		return NULL;
 	snprintf(text, sizeof(text), "appendonly cannot change now: %s", conflict.why);
 	return text;
 }
 
-void logswitch_turn(struct supervisor *sup)
+void logswitch_turn(const struct node *node)
 {
-	if (sup->log.is_busy || judge(sup, sup->node.settings.appendonly).why)
+	if (logswitch.is_busy || judge(node, node->settings.appendonly).why)
 		return;
-	follow_setting(sup);
-	if (sup->log.is_busy || !have_all_followed(sup))
+	follow_setting(node);
+	if (logswitch.is_busy || !have_all_followed(node))
 		return;
-	if (sup->log.state == LOGSWITCH_ENDS) {
-		log_info("the WAL is off; %s/%s stays in place until a save replaces it",
-			 sup->node.dir, LOG_DIR);
-		set_state(sup, LOGSWITCH_OFF);
-	} else if (sup->log.state == LOGSWITCH_ABANDONED) {
-		submit(sup, "removing the incomplete WAL", remove_new, on_removed);
+	if (logswitch.state == LOGSWITCH_ENDS) {
+		log_info("the WAL is off; %s/%s stays in place until a save replaces it", node->dir,
+			 LOG_DIR);
+		set_state(node, LOGSWITCH_OFF);
+	} else if (logswitch.state == LOGSWITCH_ABANDONED) {
+		submit(node, "removing the incomplete WAL", remove_new, on_removed);
 	}
 }
 
 /* ---- the start of the server ---------------------------------------------------------------- */
 
 /* Nobody writes a log now, so what was to be done when the last one has gone is done here. */
-static void go_on(struct supervisor *sup)
+static void go_on(const struct node *node)
 {
-	uint64_t word = atomic_load_explicit(&sup->segments.node_map->log, memory_order_acquire);
-	bool is_wanted = sup->node.settings.appendonly;
+	uint64_t word = atomic_load_explicit(nodepage_wal_state(node), memory_order_acquire);
+	bool is_wanted = node->settings.appendonly;
 	int err = 0;
 
-	sup->log.number = (uint32_t)(word >> STATE_BITS);
-	sup->log.state = word & ((1u << STATE_BITS) - 1);
-	if (is_wanted && sup->log.state == LOGSWITCH_WHOLE &&
-	    log_count_shards(sup->node.dir_fd) == sup->node.shards)
+	logswitch.number = (uint32_t)(word >> STATE_BITS);
+	logswitch.state = word & ((1u << STATE_BITS) - 1);
+	if (is_wanted && logswitch.state == LOGSWITCH_WHOLE &&
+	    log_count_shards(node->dir_fd) == node->shards)
 		return;
-	set_state(sup, LOGSWITCH_OFF);
-	if (is_wanted && sup->node.settings.archive[0])
+	set_state(node, LOGSWITCH_OFF);
+	if (is_wanted && node->settings.archive[0])
 		fatal(EX_CONFIG,
 		      "cannot archive before the first checkpoint is complete: start once "
 		      "without archive");
 	if (is_wanted)
-		err = make_new(sup);
+		err = make_new(node);
 	if (err != 0)
-		fatal(EX_CANTCREAT, "cannot prepare the WAL directories in %s: %s", sup->node.dir,
+		fatal(EX_CANTCREAT, "cannot prepare the WAL directories in %s: %s", node->dir,
 		      strerror(-err));
 	if (is_wanted)
-		begin(sup);
+		begin(node);
 }
 
-void logswitch_open(struct supervisor *sup)
+void logswitch_open(const struct node *node)
 {
-	(void)log_remove_new_dir(sup->node.dir_fd); /* of a log that never counted */
-	if (sup->node.is_adopted) {
-		go_on(sup);
+	(void)log_remove_new_dir(node->dir_fd); /* of a log that never counted */
+	if (node->is_adopted) {
+		go_on(node);
 		return;
 	}
-	sup->log.number = 1;
-	set_state(sup, sup->node.settings.appendonly ? LOGSWITCH_WHOLE : LOGSWITCH_OFF);
+	logswitch.number = 1;
+	set_state(node, node->settings.appendonly ? LOGSWITCH_WHOLE : LOGSWITCH_OFF);
 }

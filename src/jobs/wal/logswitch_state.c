@@ -1,25 +1,24 @@
-#include "wal/logswitch_state.h"
-
 #include "bulkhead/log/names.h"
 
+#include "jobs-local.h"
+
+struct logswitch logswitch;
 static const char *wal_dir = LOG_DIR; /* belongs to the queue DISK_DATA */
 
-bool logswitch_is_on(const struct supervisor *sup)
+bool logswitch_is_on(void)
 {
-	return sup->log.state == LOGSWITCH_BEGINS || sup->log.state == LOGSWITCH_WHOLE;
+	return logswitch.state == LOGSWITCH_BEGINS || logswitch.state == LOGSWITCH_WHOLE;
 }
 
-bool logswitch_has_all(const struct supervisor *sup)
+bool logswitch_has_all(void)
 {
-	return sup->log.state == LOGSWITCH_WHOLE;
+	return logswitch.state == LOGSWITCH_WHOLE;
 }
 
-bool logswitch_has_shard(const struct slot *worker)
+bool logswitch_has_shard(uint32_t shard)
 {
-	const struct supervisor *sup = worker->sup;
-
-	return logswitch_has_all(sup) ||
-	       (sup->log.state == LOGSWITCH_BEGINS && (sup->log.saved >> worker->index & 1) != 0);
+	return logswitch_has_all() ||
+	       (logswitch.state == LOGSWITCH_BEGINS && (logswitch.saved >> shard & 1) != 0);
 }
 
 const char *logswitch_dir(void)

@@ -16,15 +16,10 @@
 #include "bulkhead/supervisor/cgroup.h"
 #include "bulkhead/supervisor/disk.h"
 
-#include "archiver.h"
-#include "cluster/unsent_files.h"
-#include "follower.h"
-#include "relay.h"
 #include "report-local.h"
 
 enum {
-	PEER_LAG_MS = 10000,      /* as in the alert BulkheadPeerLagging */
-	ARCHIVE_GRACE_MS = 60000, /* beyond two archive intervals */
+	PEER_LAG_MS = 10000, /* as in the alert BulkheadPeerLagging */
 };
 
 #define CATCHING_UP_TEXT "the node is catching up with its peers, clients get LOADING"
@@ -65,9 +60,6 @@ static void check_processes(const struct node *node, struct health *h)
 		health_add(h, HEALTH_PROCESS_DOWN, note, "%s: %s",
 			   role_slot_name(slot.role, slot.index), slot_report_state(node, &slot));
 	}
-	if (relay_problem() != NULL)
-		health_add(h, HEALTH_PROCESS_DOWN, "primary-port does not answer", "relay: %s",
-			   relay_problem());
 }
 
 static void check_wal(const struct shardpage *page, uint32_t shard, struct health *h)
@@ -171,42 +163,6 @@ static void check_disk(struct health *h)
 
 /* ---- copies of the data ---- */
 
-static void check_saves(const struct node *node, struct health *h)
-{
-	const struct clockpage *page = node->clock_page;
-	const struct settings *s = &node->settings;
-
-	if (s->appendonly ? s->rdb_on_save && page->exports.has_failed : page->snapshots.has_failed)
-		health_add(h, HEALTH_SAVE_FAILED, "",
-			   "the last save of the RDB file failed; see the server log");
-	if (clockpage_save_refuses_writes(page, s))
-		health_add(
-			h, HEALTH_WRITES_STOPPED, "",
-			"writes are refused until a save succeeds (stop-writes-on-bgsave-error)");
-	if (s->appendonly && page->escrow.is_missing)
-		health_add(h, HEALTH_ESCROW_FAILED, "",
-			   "pending cross-shard transactions cannot be saved; see the server log");
-}
-
-static void check_archive(const struct node *node, struct health *h)
-{
-	const struct archive_report *r = archiver_report(supervisor_of(node));
-	const uint64_t now_ms = clock_real_ms();
-	uint64_t behind_ms = clock_mono_ms() - node->started_ms;
-
-	if (!r)
-		return;
-	if (r->reached_ms != 0 && r->reached_ms + behind_ms > now_ms)
-		behind_ms = now_ms > r->reached_ms ? now_ms - r->reached_ms : 0;
-	if (r->why[0])
-		health_add(h, HEALTH_ARCHIVE_FAILED, r->why,
-			   "the archive is failing, new writes are not backed up");
-	else if (behind_ms > 2000 * (uint64_t)node->settings.archive_interval + ARCHIVE_GRACE_MS)
-		health_add(h, HEALTH_ARCHIVE_BEHIND,
-			   amount(behind_ms / 1000, "s without a new restore point").text,
-			   "the archive is behind, new writes are not backed up");
-}
-
 static void check_redis_replicas(const struct node *node, struct health *h)
 {
 	const struct proxypage *pages[BH_PROXIES_MAX];
@@ -224,32 +180,6 @@ static void check_redis_replicas(const struct node *node, struct health *h)
 				   amount(r.lag_ms / 1000, "seconds").text,
 				   "the Redis replica %s:%u is lagging", r.host, r.port);
 	}
-}
-
-static void check_master(const struct node *node, struct health *h)
-{
-	const struct node_follower *link = &node->clock_page->follower;
-
-	if (!node->settings.replicaof[0] && link->is_partial)
-		health_add(h, HEALTH_REPLICA_LOADING, "REPLICAOF NO ONE accepts the data",
-			   "a full sync from a former master is incomplete, clients get LOADING");
-	if (!node->settings.replicaof[0])
-		return;
-	if (link->is_partial)
-		health_add(h, HEALTH_REPLICA_LOADING, follower_failure(supervisor_of(node)),
-			   "the full sync from %s is incomplete, clients get LOADING",
-			   node->settings.replicaof);
-	else if (link->state != FOLLOWER_CONNECTED)
-		health_add(h, HEALTH_MASTER_LINK_DOWN, follower_failure(supervisor_of(node)),
-			   "the link to the master %s is down, clients %s",
-			   node->settings.replicaof,
-			   node->settings.replica_serve_stale_data ? "read old data"
-								   : "get MASTERDOWN");
-	if (link->skipped > 0)
-		health_add(h, HEALTH_REPLICA_INCOMPLETE,
-			   amount(link->skipped, "keys or commands").text,
-			   "data of the master %s was skipped, a promotion would lose it",
-			   node->settings.replicaof);
 }
 
 /* ---- the cluster ---- */
@@ -463,19 +393,6 @@ static void check_torn(const struct mesh_status *mesh, struct health *h)
 			"member could supply");
 }
 
-static void check_unsent(struct health *h)
-{
-	if (unsent_files_error() != 0)
-		health_add(h, HEALTH_UNSENT_WRITES, strerror(unsent_files_error()),
-			   "a former primary or a returning member cannot catch up, because its "
-			   "conflicting writes cannot be saved in " UNSENT_DIR "/");
-	if (unsent_files_count() > 0)
-		health_add(
-			h, HEALTH_UNSENT_WRITES, amount(unsent_files_count(), "files").text,
-			"writes of a former primary or of a lost disk were not applied; review the "
-			"files in " UNSENT_DIR "/ of the data directory, and remove them");
-}
-
 static void check_catch_up(const struct mesh_status *mesh, bool is_current, struct health *h)
 {
 	const struct amount left = amount(mesh->missing_partitions, "partitions left");
@@ -566,7 +483,6 @@ static void check_cluster(const struct node *node, struct health *h)
 	if (is_current && node->settings.primary_port != 0)
 		check_primary_port(&view.status.mesh, h);
 	check_history(&view.status, h);
-	check_unsent(h);
 	if (is_current && !cluster_mode(&node->settings).has_consensus)
 		check_majority(&view.status.mesh, h);
 	check_catch_up(&view.status.mesh, is_current, h);
@@ -591,9 +507,6 @@ void health_evaluate(const struct node *node, struct health *ret)
 	search_report_health(node, ret);
 	check_oom_kills(ret);
 	check_disk(ret);
-	check_saves(node, ret);
-	check_archive(node, ret);
-	check_master(node, ret);
 	check_redis_replicas(node, ret);
 	check_replicas(node, ret);
 	check_clock(node, ret);

@@ -5,10 +5,10 @@
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/config/members.h"
+#include "bulkhead/jobs/wal.h"
 #include "bulkhead/mesh/page.h"
 
 #include "report-local.h"
-#include "wal/restore.h"
 
 #define MISSING_FORMAT \
 	"the keys of %u partitions are missing, all their nodes were restored with --empty"

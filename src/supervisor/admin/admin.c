@@ -28,6 +28,7 @@
 #include "bulkhead/crdt/wire.h"
 #include "bulkhead/ipc/admin.h"
 #include "bulkhead/supervisor/inherit.h"
+#include "bulkhead/supervisor/service.h"
 
 #include "admin/audit_log.h"
 #include "process/restart.h"
@@ -616,4 +617,37 @@ void admin_stopped(struct supervisor *sup, const char *warning)
 		close(admin->fd);
 	}
 	sup->admin = NULL;
+}
+
+/* The follower of REPLICAOF imports too, but a new supervisor starts it again. */
+static bool is_operators_import(const struct admin_client *client)
+{
+	struct ucred peer;
+	socklen_t len = sizeof(peer);
+
+	return client->holds_import_mode &&
+	       (getsockopt(client->fd, SOL_SOCKET, SO_PEERCRED, &peer, &len) != 0 ||
+		peer.pid == 0 || peer.pid != service_pid(SERVICE_FOLLOWER));
+}
+
+bool admin_is_in_stage(const struct admin_client *client, unsigned stage)
+{
+	return client->operation.stage == stage && !client->is_ended && !client->is_gone;
+}
+
+uint32_t admin_operations(const struct node *node)
+{
+	uint32_t running = 0;
+
+	list_each (it, &supervisor_of(node)->admin->clients) {
+		const struct admin_client *client = list_container(it, struct admin_client, link);
+
+		if (is_operators_import(client))
+			running |= OP(IMPORT);
+		if (admin_is_in_stage(client, OPERATION_RUNNING) ||
+		    (admin_is_in_stage(client, OPERATION_CHECKING) &&
+		     client->operation.is_continued))
+			running |= UINT32_C(1) << client->operation.kind;
+	}
+	return running;
 }

@@ -6,7 +6,7 @@
 #include "bulkhead/base/list.h"
 #include "bulkhead/supervisor/admin.h"
 
-#include "operations/operations.h"
+#include "admin/operation_request.h"
 #include "supervisor.h"
 
 enum {
@@ -86,6 +86,9 @@ struct admin_client *admin_add_own(struct supervisor *sup);
 /* Sends the token, the kind and the text through gossip. The message may be lost. */
 void admin_send_to_peer(struct supervisor *sup, const struct admin_peer *peer, unsigned kind,
 			const char *text, size_t len);
+
+/* Returns true if the client still waits, and its operation is in that stage. */
+bool admin_is_in_stage(const struct admin_client *client, unsigned stage);
 
 /* Suspends expiry until this client disconnects, and ends its answer. */
 void admin_hold_import_mode(struct admin_client *client);

@@ -15,20 +15,21 @@
 #include "bulkhead/config/changes.h"
 #include "bulkhead/ipc/admin.h"
 #include "bulkhead/ipc/staged_restore.h"
+#include "bulkhead/jobs/operations.h"
+#include "bulkhead/jobs/reshard.h"
+#include "bulkhead/jobs/saves.h"
 #include "bulkhead/report/report.h"
 #include "bulkhead/supervisor/notify.h"
 
 #include "admin/admin.h"
 #include "admin/audit_log.h"
 #include "admin/member_requests.h"
-#include "cluster/cluster_command.h"
+#include "admin/cluster_command.h"
 #include "process/crashes.h"
 #include "process/restart.h"
 #include "process/roles.h"
 #include "process/shutdown.h"
-#include "reshard/reshard.h"
 #include "search/search.h"
-#include "snapshots.h"
 #include "upgrade/upgrade.h"
 
 enum { WORDS_MAX = 8 };
@@ -216,7 +217,7 @@ static void run_restart(struct admin_client *client, const struct words *args)
 
 static void run_reshard(struct admin_client *client, const struct words *args)
 {
-	reshard_run(client, args->n - 1, args->word + 1);
+	reshard_run(&client->sup->node, client, args->n - 1, args->word + 1);
 }
 
 static void run_upgrade(struct admin_client *client, const struct words *args)
@@ -233,12 +234,12 @@ static void run_upgrade(struct admin_client *client, const struct words *args)
 
 static void run_stop(struct admin_client *client, const struct words *args)
 {
-	const char *rival = operations_judge(client->sup, OPERATION_STOP).why;
+	const char *rival = operations_judge(&client->sup->node, OPERATION_STOP).why;
 
 	(void)args;
 	if (rival && client->sup->node.settings.appendonly)
 		admin_out(client, "waiting: %s\n", rival);
-	if (!client->sup->node.settings.appendonly && !snapshots_save_at_stop(client->sup))
+	if (!client->sup->node.settings.appendonly && !snapshots_save_at_stop(&client->sup->node))
 		admin_err(client,
 			  "warning: without persistence stopping the node discards its data; to "
 			  "keep it across an upgrade, use: bulkheadctl upgrade%s\n",

@@ -26,8 +26,7 @@
 #include "bulkhead/supervisor/disk.h"
 #include "bulkhead/supervisor/fdstore.h"
 #include "bulkhead/supervisor/inherit.h"
-
-#include "process/child.h"
+#include "bulkhead/supervisor/service.h"
 
 #define UNWRITTEN_NAME "audit-lines"
 
@@ -48,7 +47,6 @@ static struct {
 	struct buf waiting;
 	struct buf writing;
 	const struct supervisor *sup;
-	struct child writer;
 	size_t *written;   /* of `writing`; shared with the writer */
 	uint64_t begun_ms; /* when the last writer was started */
 	int error;         /* of the last one that has ended */
@@ -87,11 +85,12 @@ static void note_result(int error)
 	*audit.written = 0;
 }
 
-static void on_writer_ended(void *owner, const siginfo_t *info)
+static void on_writer_ended(const struct service *s)
 {
-	(void)owner;
-	note_result(info->si_code == CLD_EXITED ? info->si_status : EINTR);
+	note_result(s->signal == 0 ? s->exit_code : EINTR);
 }
+
+const struct service_calls audit_writer_calls = { .on_exit = on_writer_ended };
 
 /* Returns the child's pid, or -1. It outlives this process, and a signal to the whole service. */
 static pid_t fork_writer(const struct buf *lines, size_t *written)
@@ -113,7 +112,7 @@ static void start_writer(void)
 	const pid_t pid = fork_writer(&audit.writing, audit.written);
 
 	audit.begun_ms = clock_mono_ms();
-	if (pid >= 0 && child_adopt(audit.sup, &audit.writer, pid))
+	if (pid >= 0 && service_adopt(&audit.sup->node, SERVICE_AUDIT_WRITER, pid, NULL))
 		return;
 	const int error = errno;
 
@@ -125,16 +124,16 @@ static void start_writer(void)
 /* Returns false if the writer still runs afterwards. */
 static bool await_writer(uint64_t timeout_ms)
 {
-	siginfo_t info;
+	struct service ended;
 
-	if (audit.writer.pid != 0 && child_wait(&audit.writer, (int)timeout_ms, &info))
-		on_writer_ended(NULL, &info);
-	return audit.writer.pid == 0;
+	if (audit_log_writer() != 0 && service_wait(SERVICE_AUDIT_WRITER, (int)timeout_ms, &ended))
+		on_writer_ended(&ended);
+	return audit_log_writer() == 0;
 }
 
 static bool is_stalled(void)
 {
-	return audit.writer.pid != 0 && clock_mono_ms() - audit.begun_ms > DISK_STALL_MS;
+	return audit_log_writer() != 0 && clock_mono_ms() - audit.begun_ms > DISK_STALL_MS;
 }
 
 /* Returns the length of the multibyte UTF-8 character that `s` begins with, or 0. */
@@ -225,7 +224,7 @@ static void take_waiting(void)
 
 void audit_log_flush(void)
 {
-	if (audit.writer.pid != 0 ||
+	if (audit_log_writer() != 0 ||
 	    (audit.error != 0 && clock_mono_ms() - audit.begun_ms < RETRY_MS))
 		return;
 	if (audit.writing.len == 0) {
@@ -269,7 +268,7 @@ void audit_log_close(void)
 {
 	if (!audit.path[0])
 		return;
-	const bool has_successor = upgrade_is_stopping(&audit.sup->upgrade);
+	const bool has_successor = upgrade_is_stopping(&audit.sup->node.upgrade);
 	const uint64_t patience_ms = has_successor ? UPGRADE_WAIT_MS : DISK_STALL_MS;
 
 	if (await_writer(is_stalled() ? 0 : patience_ms)) {
@@ -285,11 +284,11 @@ void audit_log_close(void)
 	if (has_successor && audit.error != 0 && audit.writing.len + audit.waiting.len > 0 &&
 	    !hand_over())
 		log_warn("the last events of the audit log are lost: %m");
-	else if (audit.writer.pid == 0 && audit.writing.len > 0)
+	else if (audit_log_writer() == 0 && audit.writing.len > 0)
 		log_warn("the last events of the audit log are lost: %s", strerror(audit.error));
 	else if (is_stalled())
 		log_warn("the last events of the audit log wait for its disk in another process");
-	child_forget(&audit.writer);
+	service_release(audit_log_writer());
 	audit.path[0] = '\0';
 }
 
@@ -332,7 +331,6 @@ void audit_log_open(const struct supervisor *sup)
 	if (!audit.path[0])
 		return;
 	audit.sup = sup;
-	audit.writer.on_death = on_writer_ended;
 	audit.written = mmap(NULL, sizeof(*audit.written), PROT_READ | PROT_WRITE,
 			     MAP_SHARED | MAP_ANONYMOUS, -1, 0);
 	if (audit.written == MAP_FAILED)
@@ -344,7 +342,7 @@ void audit_log_open(const struct supervisor *sup)
 
 pid_t audit_log_writer(void)
 {
-	return audit.writer.pid;
+	return service_pid(SERVICE_AUDIT_WRITER);
 }
 
 void audit_log_check_health(const struct node *node, struct health *h)

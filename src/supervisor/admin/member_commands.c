@@ -10,6 +10,7 @@
 #include "bulkhead/base/num.h"
 #include "bulkhead/config/changes.h"
 #include "bulkhead/ipc/admin.h"
+#include "bulkhead/jobs/operations.h"
 #include "bulkhead/report/report.h"
 
 #include "process/crashes.h"
@@ -154,7 +155,7 @@ static bool delays_restart(enum health_kind kind)
 static bool require_health(struct admin_client *client, struct figure_source *view)
 {
 	const struct mesh_status *mesh = &view->status.mesh;
-	const char *rival = operations_judge(client->sup, OPERATION_NODE_RESTART).why;
+	const char *rival = operations_judge(&client->sup->node, OPERATION_NODE_RESTART).why;
 	char why[HEALTH_TEXT_MAX] = "";
 	struct health health;
 

@@ -18,12 +18,10 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/command/numbers.h"
 #include "bulkhead/config/changes.h"
+#include "bulkhead/jobs/clients.h"
+#include "bulkhead/jobs/cluster.h"
+#include "bulkhead/jobs/wal.h"
 
-#include "balance/balancer.h"
-#include "cluster/former_names.h"
-#include "cluster/member_file.h"
-#include "cluster/registers.h"
-#include "cluster/rollback_file.h"
 #include "crossshard/proxydeath.h"
 #include "gossip/gossip.h"
 #include "process/crashes.h"
@@ -34,7 +32,6 @@
 #include "search/search.h"
 #include "shm/memory.h"
 #include "shm/segments.h"
-#include "wal/logswitch.h"
 
 /* Returns false, with the cause in `why`, if the process would misread the others' requests. */
 static bool knows_commands(const struct slot *slot, const struct control_message *msg, char *why,
@@ -104,8 +101,8 @@ static void send_go(struct slot *slot)
 	/* GO makes it the only writer of its slot's segments. */
 	BH_ASSERT(slot->pid != 0 && !slot->is_granted);
 	if (slot->role == ROLE_WORKER)
-		logswitch_greet(slot, &go);
-	if (slot->role == ROLE_WORKER && !logswitch_has_shard(slot))
+		slot->log = logswitch_greet(&slot->sup->node, slot->index, &go);
+	if (slot->role == ROLE_WORKER && !logswitch_has_shard(slot->index))
 		go.must_keep_memory = shard_loss_stops_node(slot->sup);
 	if (slot->role == ROLE_WORKER && slot->start.mode != START_WARM)
 		go.load_limit = memory_load_limit(slot->sup);
@@ -129,10 +126,10 @@ static void grant_gossip(struct slot *slot)
 {
 	settings_send_greet(&slot->sup->node, slot->role, slot->index);
 	segments_send_gossip(slot);
-	member_file_greet(slot);
-	rollback_file_greet(slot);
+	member_file_greet(&slot->sup->node);
+	rollback_file_greet(&slot->sup->node);
 	send_go(slot);
-	registers_greet(slot->sup);
+	registers_greet(&slot->sup->node);
 	crashes_tell_peers(slot->sup);
 }
 
@@ -243,7 +240,7 @@ void handshake_ready(struct slot *slot, const struct control_ready *ready)
 	if (slot->role == ROLE_WORKER && ready->mode == START_COLD)
 		slot->start.mode = START_COLD;
 	if (slot->role == ROLE_WORKER && ready->mode == START_COLD &&
-	    (slot->log == 0 || !logswitch_has_shard(slot)))
+	    (slot->log == 0 || !logswitch_has_shard(slot->index)))
 		crashes_note_loss(slot->sup, LOSS_OF_KEYS, slot->index);
 	if (slot->role == ROLE_WORKER && ready->has_lost_part)
 		crashes_note_loss(slot->sup, LOSS_OF_PART, slot->index);
@@ -258,9 +255,9 @@ void handshake_ready(struct slot *slot, const struct control_ready *ready)
 		log_info("%s: ready%s", slot_label(slot), pause);
 	slot_event(slot, SLOT_READY);
 	if (slot->role == ROLE_PROXY)
-		balancer_greet(slot);
+		balancer_greet(&slot->sup->node, slot->index);
 	gossip_reconcile(slot->sup);
 	search_reconcile(slot->sup);
 	restart_observe(slot, RESTART_READY);
-	logswitch_turn(slot->sup);
+	logswitch_turn(&slot->sup->node);
 }

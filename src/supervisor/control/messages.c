@@ -14,32 +14,27 @@
 #include "bulkhead/ipc/handover.h"
 #include "bulkhead/ipc/import.h"
 #include "bulkhead/ipc/reshard.h"
+#include "bulkhead/jobs/clients.h"
+#include "bulkhead/jobs/cluster.h"
+#include "bulkhead/jobs/reshard.h"
+#include "bulkhead/jobs/saves.h"
+#include "bulkhead/jobs/wal.h"
 #include "bulkhead/report/report.h"
 #include "bulkhead/supervisor/colocation.h"
 
 #include "admin/audit_log.h"
 #include "admin/member_requests.h"
-#include "balance/balancer.h"
-#include "cluster/cluster_command.h"
-#include "cluster/import_lease.h"
-#include "cluster/member_file.h"
-#include "cluster/registers.h"
-#include "cluster/unsent_files.h"
+#include "admin/cluster_command.h"
 #include "control/handshake.h"
 #include "crossshard/proxydeath.h"
-#include "exports.h"
-#include "migrators.h"
 #include "process/crashes.h"
 #include "process/handover.h"
 #include "process/roles.h"
 #include "process/shutdown.h"
-#include "reshard/reshard.h"
 #include "search/saved.h"
 #include "search/search.h"
 #include "shm/segments.h"
-#include "snapshots.h"
 #include "upgrade/upgrade.h"
-#include "wal/logfiles.h"
 
 typedef void (*message_fn)(struct slot *slot, const struct control_message *msg);
 
@@ -65,7 +60,7 @@ static void on_definitions(struct slot *gossip, const struct control_message *ms
 			if (registers_accept(kind, &n))
 				registers_store(kind, &n);
 		}
-		import_lease_review(gossip->sup);
+		import_lease_review(&gossip->sup->node);
 	} else {
 		slot_violation(gossip, "it sent definitions that this node does not replicate");
 	}
@@ -76,6 +71,9 @@ struct permission {
 	size_t len_min;
 	bool by_proxy, by_worker;
 	bool before_go;
+	/* Instead of `handle`, for a handler outside this folder. */
+	void (*take)(const struct node *node, const struct role_status *from,
+		     const struct control_message *msg);
 };
 
 static void on_hello(struct slot *slot, const struct control_message *msg)
@@ -187,26 +185,6 @@ static void on_link_violation(struct slot *slot, const struct control_message *m
 		slot_event(peer, SLOT_RESTART);
 }
 
-static void on_log_ask(struct slot *slot, const struct control_message *msg)
-{
-	logfiles_asked(slot, (const void *)msg->payload);
-}
-
-static void on_export(struct slot *slot, const struct control_message *msg)
-{
-	exports_asked(slot, (const void *)msg->payload);
-}
-
-static void on_snapshot_state(struct slot *slot, const struct control_message *msg)
-{
-	snapshots_reported(slot, (const void *)msg->payload);
-}
-
-static void on_migrate(struct slot *slot, const struct control_message *msg)
-{
-	migrators_asked(slot, (const void *)msg->payload);
-}
-
 static void on_search_wanted(struct slot *slot, const struct control_message *msg)
 {
 	(void)msg;
@@ -224,53 +202,90 @@ static void on_hotkeys_report(struct slot *proxy, const struct control_message *
 }
 
 static const struct permission permissions[CONTROL__COUNT] = {
-	[CONTROL_HELLO] = { on_hello, sizeof(struct control_hello), true, true, true },
-	[CONTROL_READY] = { on_ready, sizeof(struct control_ready), true, true, false },
-	[CONTROL_CONFIG_ACK] = { on_config_ack, sizeof(struct control_config_ack), true, true,
-				 false },
-	[CONTROL_PROXY_DEAD_ACK] = { on_proxy_dead_ack, sizeof(struct control_proxy_dead), false,
-				     true, false },
-	[CONTROL_RING_DRAINED] = { on_ring_drained, sizeof(struct control_proxy_dead), false, true,
-				   false },
-	[CONTROL_SETTINGS_SET] = { on_settings_set, sizeof(struct control_request), true, false,
-				   false },
-	[CONTROL_SETTINGS_REWRITE] = { on_settings_rewrite, sizeof(struct control_request), true,
-				       false, false },
-	[CONTROL_USERS] = { on_users, sizeof(struct control_request), true, false, false },
-	[CONTROL_SHUTDOWN] = { on_shutdown, sizeof(struct control_request), true, false, false },
-	[CONTROL_RELAY] = { on_relay, sizeof(struct control_relay), true, false, false },
-	[CONTROL_LINK_VIOLATION] = { on_link_violation, sizeof(struct control_proxy_dead), true,
-				     true, false },
-	[CONTROL_LOG_ASK] = { on_log_ask, sizeof(struct control_log), false, true, false },
-	[CONTROL_EXPORT] = { on_export, sizeof(struct control_export), true, false, false },
-	[CONTROL_SNAPSHOT_STATE] = { on_snapshot_state, sizeof(struct control_snapshot), false,
-				     true, false },
-	[CONTROL_RESHARD] = { reshard_on_echo, sizeof(struct control_reshard), true, false, false },
-	[CONTROL_CONNECTION] = { handover_on_connection, 0, true, false, false },
-	[CONTROL_HANDED_OVER] = { handover_on_done, sizeof(struct control_takeover), true, false,
-				  false },
-	[CONTROL_TRANSFER] = { balancer_on_transfer, sizeof(struct control_transfer), true, false,
-			       false },
-	[CONTROL_MIGRATE] = { on_migrate, sizeof(struct control_request), true, false, false },
-	[CONTROL_MEMBERS] = { member_file_take, sizeof(uint64_t), false, false, false },
-	[CONTROL_DEFINITIONS] = { on_definitions, 1, false, false, false },
-	[CONTROL_UNSENT] = { unsent_files_take, sizeof(struct control_unsent), false, false,
-			     false },
-	[CONTROL_PEER_ADMIN] = { member_requests_take, sizeof(uint32_t), false, false, false },
-	[CONTROL_IMPORT_LEASE] = { import_lease_take_request,
-				   sizeof(struct control_request) +
-					   sizeof(struct import_lease_request),
-				   true, false, false },
-	[CONTROL_SEARCH_WANTED] = { on_search_wanted, 0, true, false, false },
-	[CONTROL_SEARCH_SAVE] = { saved_indexes_on_done, 1, false, false, false },
-	[CONTROL_AUDIT] = { audit_log_take, sizeof(struct audit_event), true, true, false },
-	[CONTROL_CULPRITS] = { quarantine_take_culprits, 0, false, false, false },
-	[CONTROL_COLOCATE] = { on_colocate, 0, false, false, false },
-	[CONTROL_CLUSTER] = { cluster_command_take, sizeof(struct control_cluster), false, false,
-			      false },
-	[CONTROL_KEY_SAMPLES] = { on_key_samples, sizeof(struct key_samples), true, false, false },
-	[CONTROL_HOTKEYS_REPORT] = { on_hotkeys_report, sizeof(struct hotkeys_report), true, false,
-				     false },
+	[CONTROL_HELLO] = { .handle = on_hello,
+			    .len_min = sizeof(struct control_hello),
+			    .by_proxy = true,
+			    .by_worker = true,
+			    .before_go = true },
+	[CONTROL_READY] = { .handle = on_ready,
+			    .len_min = sizeof(struct control_ready),
+			    .by_proxy = true,
+			    .by_worker = true },
+	[CONTROL_CONFIG_ACK] = { .handle = on_config_ack,
+				 .len_min = sizeof(struct control_config_ack),
+				 .by_proxy = true,
+				 .by_worker = true },
+	[CONTROL_PROXY_DEAD_ACK] = { .handle = on_proxy_dead_ack,
+				     .len_min = sizeof(struct control_proxy_dead),
+				     .by_worker = true },
+	[CONTROL_RING_DRAINED] = { .handle = on_ring_drained,
+				   .len_min = sizeof(struct control_proxy_dead),
+				   .by_worker = true },
+	[CONTROL_SETTINGS_SET] = { .handle = on_settings_set,
+				   .len_min = sizeof(struct control_request),
+				   .by_proxy = true },
+	[CONTROL_SETTINGS_REWRITE] = { .handle = on_settings_rewrite,
+				       .len_min = sizeof(struct control_request),
+				       .by_proxy = true },
+	[CONTROL_USERS] = { .handle = on_users,
+			    .len_min = sizeof(struct control_request),
+			    .by_proxy = true },
+	[CONTROL_SHUTDOWN] = { .handle = on_shutdown,
+			       .len_min = sizeof(struct control_request),
+			       .by_proxy = true },
+	[CONTROL_RELAY] = { .handle = on_relay,
+			    .len_min = sizeof(struct control_relay),
+			    .by_proxy = true },
+	[CONTROL_LINK_VIOLATION] = { .handle = on_link_violation,
+				     .len_min = sizeof(struct control_proxy_dead),
+				     .by_proxy = true,
+				     .by_worker = true },
+	[CONTROL_LOG_ASK] = { .take = logfiles_asked,
+			      .len_min = sizeof(struct control_log),
+			      .by_worker = true },
+	[CONTROL_EXPORT] = { .take = exports_asked,
+			     .len_min = sizeof(struct control_export),
+			     .by_proxy = true },
+	[CONTROL_SNAPSHOT_STATE] = { .take = snapshots_reported,
+				     .len_min = sizeof(struct control_snapshot),
+				     .by_worker = true },
+	[CONTROL_RESHARD] = { .take = reshard_on_echo,
+			      .len_min = sizeof(struct control_reshard),
+			      .by_proxy = true },
+	[CONTROL_CONNECTION] = { .handle = handover_on_connection, .by_proxy = true },
+	[CONTROL_HANDED_OVER] = { .handle = handover_on_done,
+				  .len_min = sizeof(struct control_takeover),
+				  .by_proxy = true },
+	[CONTROL_TRANSFER] = { .take = balancer_on_transfer,
+			       .len_min = sizeof(struct control_transfer),
+			       .by_proxy = true },
+	[CONTROL_MIGRATE] = { .take = migrators_asked,
+			      .len_min = sizeof(struct control_request),
+			      .by_proxy = true },
+	[CONTROL_MEMBERS] = { .take = member_file_take, .len_min = sizeof(uint64_t) },
+	[CONTROL_DEFINITIONS] = { .handle = on_definitions, .len_min = 1 },
+	[CONTROL_UNSENT] = { .take = unsent_files_take, .len_min = sizeof(struct control_unsent) },
+	[CONTROL_PEER_ADMIN] = { .handle = member_requests_take, .len_min = sizeof(uint32_t) },
+	[CONTROL_IMPORT_LEASE] = { .take = import_lease_take_request,
+				   .len_min = sizeof(struct control_request) +
+					      sizeof(struct import_lease_request),
+				   .by_proxy = true },
+	[CONTROL_SEARCH_WANTED] = { .handle = on_search_wanted, .by_proxy = true },
+	[CONTROL_SEARCH_SAVE] = { .handle = saved_indexes_on_done, .len_min = 1 },
+	[CONTROL_AUDIT] = { .handle = audit_log_take,
+			    .len_min = sizeof(struct audit_event),
+			    .by_proxy = true,
+			    .by_worker = true },
+	[CONTROL_CULPRITS] = { .handle = quarantine_take_culprits },
+	[CONTROL_COLOCATE] = { .handle = on_colocate },
+	[CONTROL_CLUSTER] = { .handle = cluster_command_take,
+			      .len_min = sizeof(struct control_cluster) },
+	[CONTROL_KEY_SAMPLES] = { .handle = on_key_samples,
+				  .len_min = sizeof(struct key_samples),
+				  .by_proxy = true },
+	[CONTROL_HOTKEYS_REPORT] = { .handle = on_hotkeys_report,
+				     .len_min = sizeof(struct hotkeys_report),
+				     .by_proxy = true },
 };
 
 static bool is_of_role(enum role role, const struct permission *p)
@@ -280,17 +295,17 @@ static bool is_of_role(enum role role, const struct permission *p)
 		       p->handle == on_config_ack || p->handle == saved_indexes_on_done;
 	if (role == ROLE_GOSSIP)
 		return p->handle == on_hello || p->handle == on_ready ||
-		       p->handle == on_config_ack || p->handle == member_file_take ||
+		       p->handle == on_config_ack || p->take == member_file_take ||
 		       p->handle == cluster_command_take || p->handle == on_colocate ||
 		       p->handle == on_definitions || p->handle == member_requests_take ||
-		       p->handle == unsent_files_take || p->handle == quarantine_take_culprits ||
-		       p->handle == reshard_on_echo;
+		       p->take == unsent_files_take || p->handle == quarantine_take_culprits ||
+		       p->take == reshard_on_echo;
 	return role == ROLE_PROXY ? p->by_proxy : p->by_worker;
 }
 
 static bool is_permitted(const struct slot *slot, const struct permission *p)
 {
-	if (!p->handle || !is_of_role(slot->role, p))
+	if ((!p->handle && !p->take) || !is_of_role(slot->role, p))
 		return false;
 	if (p->before_go)
 		return slot->policy.state == SLOT_STARTING;
@@ -319,7 +334,12 @@ static void handle(struct slot *slot, const struct control_message *msg)
 		slot_violation(slot, "it sent an unexpected control message");
 		return;
 	}
-	p->handle(slot, msg);
+	const struct role_status from = slot_status(slot);
+
+	if (p->take)
+		p->take(&slot->sup->node, &from, msg);
+	else
+		p->handle(slot, msg);
 }
 
 void messages_handle(void *arg, struct control_message *msg)

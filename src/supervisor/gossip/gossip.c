@@ -1,18 +1,13 @@
 #include "gossip/gossip.h"
 
-#include <errno.h>
-#include <string.h>
 #include <sys/socket.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "bulkhead/base/clock.h"
-#include "bulkhead/base/io.h"
 #include "bulkhead/base/log.h"
+#include "bulkhead/supervisor/service.h"
 
-#include "process/spawn.h"
-
-enum { DIALER_RETRY_MS = 1000 };
+static uint32_t dialer_generation; /* of the gossip process that has the dialer's socket */
 
 static void connect_worker(struct slot *gossip, struct slot *worker)
 {
@@ -29,60 +24,35 @@ static void connect_worker(struct slot *gossip, struct slot *worker)
 	worker->gossip_generation = gossip->generation;
 }
 
-static bool is_dialer_outdated(const struct supervisor *sup)
+static bool is_dialer_wanted(const struct service *s)
 {
-	return sup->dialer.gossip_generation != sup->gossip.generation;
+	return supervisor_of(s->node)->gossip.policy.state == SLOT_UP;
 }
 
-static void on_dialer_death(void *owner, const siginfo_t *info)
+static int start_dialer(const struct service *s)
 {
-	struct supervisor *sup = owner;
+	struct slot *gossip = &supervisor_of(s->node)->gossip;
+	int link;
+	const int err =
+		service_spawn(s->node, s->id, &(struct launch){ .in = FD_LINK, .ret_link = &link });
 
-	if (info->si_status != 0 && !is_dialer_outdated(sup))
-		log_warn("the dialer ended with %s %d; starting another",
-			 info->si_code == CLD_EXITED ? "exit code" : "signal", info->si_status);
-	gossip_reconcile(sup);
-}
-
-/* Returns 0 or a negative errno. */
-static int start_dialer(struct supervisor *sup)
-{
-	struct dialer *d = &sup->dialer;
-	char *argv[] = { (char *)"bulkhead-dialer", NULL };
-	struct helper helper = { .argv = argv, .out = STDOUT_FILENO, .hold = STDERR_FILENO };
-	int pair[2], err;
-
-	d->gossip_generation = sup->gossip.generation;
-	d->started_ms = clock_mono_ms();
-	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) != 0)
-		return -errno;
-	io_set_nonblock(pair[0], true);
-	helper.in = pair[1];
-	d->child = (struct child){ .owner = sup,
-				   .on_death = on_dialer_death,
-				   .memory = CHILD_MEMORY_PRIVATE };
-	err = child_start(sup, &d->child, &helper);
-	if (err == 0)
-		channel_send(&sup->gossip.channel, CONTROL_DIALER, NULL, 0, pair[0]);
-	close(pair[0]);
-	close(pair[1]);
+	dialer_generation = gossip->generation;
+	if (err == 0) {
+		channel_send(&gossip->channel, CONTROL_DIALER, NULL, 0, link);
+		close(link);
+	}
 	return err;
 }
 
-static void reconcile_dialer(struct supervisor *sup)
+static void on_dialer_exit(const struct service *s)
 {
-	const struct dialer *d = &sup->dialer;
-	bool is_outdated = is_dialer_outdated(sup);
-	int err = 0;
-
-	if (d->child.pid != 0 && is_outdated)
-		child_signal(&d->child, SIGKILL);
-	else if (d->child.pid == 0 &&
-		 (is_outdated || clock_mono_ms() - d->started_ms >= DIALER_RETRY_MS))
-		err = start_dialer(sup);
-	if (err != 0)
-		log_error("cannot start bulkhead-dialer: %s", strerror(-err));
+	if (s->exit_code != 0 && !s->was_asked)
+		log_warn("the dialer ended with %s; starting another", service_ending(s));
 }
+
+const struct service_calls dialer_calls = { .is_wanted = is_dialer_wanted,
+					    .start = start_dialer,
+					    .on_exit = on_dialer_exit };
 
 void gossip_reconcile(struct supervisor *sup)
 {
@@ -98,7 +68,8 @@ void gossip_reconcile(struct supervisor *sup)
 		    worker->gossip_generation != sup->gossip.generation)
 			connect_worker(&sup->gossip, worker);
 	}
-	reconcile_dialer(sup);
+	if (dialer_generation != sup->gossip.generation)
+		service_restart(SERVICE_DIALER, true);
 }
 
 enum mesh_catch_up gossip_catch_up(const struct node *node)
@@ -107,9 +78,4 @@ enum mesh_catch_up gossip_catch_up(const struct node *node)
 		return MESH_CAUGHT_UP;
 	return gossippage_catch_up(node->gossip_page, node->clock_page, &node->settings,
 				   clock_mono_ms());
-}
-
-void gossip_stop_dialer(struct supervisor *sup)
-{
-	child_stop(&sup->dialer.child);
 }

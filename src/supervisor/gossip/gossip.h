@@ -9,7 +9,4 @@
 /* Creates whatever is missing or outdated. Idempotent; what fails is retried by the next call. */
 void gossip_reconcile(struct supervisor *sup);
 
-/* Kills the dialer and waits for it. */
-void gossip_stop_dialer(struct supervisor *sup);
-
 #endif

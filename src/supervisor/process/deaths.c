@@ -24,6 +24,7 @@
 #include "bulkhead/ipc/doorbell.h"
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/ipc/shardpage.h"
+#include "bulkhead/jobs/wal.h"
 #include "bulkhead/supervisor/cgroup.h"
 
 #include "crossshard/fencedeath.h"
@@ -34,8 +35,6 @@
 #include "process/roles.h"
 #include "process/spawn.h"
 #include "search/search.h"
-#include "wal/logfiles.h"
-#include "wal/logswitch.h"
 
 /* What is known about one death. */
 struct death {
@@ -229,7 +228,7 @@ static void log_death(const struct slot *slot, const struct crash *c)
 			       ? "; its data in shared memory will be verified"
 		       : slot->start.mode != START_COLD
 			       ? "; its data is intact in shared memory (warm start)"
-		       : logswitch_has_shard(slot)
+		       : logswitch_has_shard(slot->index)
 			       ? "; its data must be recovered from disk (cold start)"
 			       : "; its data is LOST (cold start)";
 	log_error("%s: %s%s%s%s%s%s%s", slot_label(slot), c->cause,
@@ -277,7 +276,8 @@ static void forget_process(struct slot *slot)
 {
 	ev_io_stop(slot->sup->node.loop, &slot->death);
 	early_exit_forget(slot);
-	logfiles_unlock(slot);
+	if (slot->role == ROLE_WORKER)
+		logfiles_unlock(&slot->sup->node, slot->index);
 	close(slot->pidfd);
 	slot->pidfd = -1;
 	slot->pid = 0;

@@ -16,43 +16,25 @@
 
 #include "bulkhead/base/log.h"
 #include "bulkhead/supervisor/proc.h"
+#include "bulkhead/supervisor/service.h"
 
 #include "supervisor.h"
-#include "upgrade/state.h"
 
 /* A thread in disk I/O exits only when that is done, so the interval grows. */
 #define POLL_FIRST_S 0.0005
 #define POLL_GROWTH 1.2
 #define POLL_LAST_S 1.0
 
-enum { UNREAPED_MAX = 2 * BH_SHARDS_MAX };
-
-static struct child unreaped[UNREAPED_MAX]; /* one without a pid is free */
-
-static void on_reaped(void *owner, const siginfo_t *info)
-{
-	(void)owner;
-	(void)info;
-}
+const struct service_calls unreaped_calls = { 0 };
 
 static bool reap_later(struct supervisor *sup, pid_t pid)
 {
-	for (size_t i = 0; i < UNREAPED_MAX; i++) {
-		if (unreaped[i].pid != 0)
-			continue;
-		unreaped[i].on_death = on_reaped;
-		return child_adopt(sup, &unreaped[i], pid);
-	}
-	return false;
+	return service_adopt(&sup->node, SERVICE_UNREAPED, pid, NULL);
 }
 
 bool early_exit_is_unreaped(pid_t pid)
 {
-	for (size_t i = 0; i < UNREAPED_MAX; i++) {
-		if (unreaped[i].pid == pid)
-			return true;
-	}
-	return false;
+	return service_has(SERVICE_UNREAPED, pid);
 }
 
 void early_exit_adopt(struct supervisor *sup, pid_t pid)
@@ -132,8 +114,10 @@ void early_exit_check_stuck(struct slot *slot)
 	slot->early_exit.on_ended(slot, &info);
 }
 
-void early_exit_check_retired(struct slot *worker)
+void early_exit_check_retired(const struct node *node, uint32_t shard)
 {
+	struct slot *worker = &supervisor_of(node)->worker[shard];
+
 	if (worker->pid == 0 || worker->is_reaped ||
 	    atomic_load_explicit(&worker->crashpage->phase, memory_order_acquire) !=
 		    CRASH_PHASE_DONE)
@@ -142,8 +126,9 @@ void early_exit_check_retired(struct slot *worker)
 		worker->early_exit.on_ended(worker, &(siginfo_t){ .si_code = CLD_EXITED });
 }
 
-bool early_exit_end_retired(struct slot *worker, pid_t pid)
+bool early_exit_end_retired(const struct node *node, uint32_t shard, pid_t pid)
 {
+	struct slot *worker = &supervisor_of(node)->worker[shard];
 	int status;
 
 	if (pid == 0 || !early_exit_is_unreaped(pid) || proc_has_exited(pid, &status) ||
@@ -163,7 +148,7 @@ static void start_polling(void *arg)
 	ev_timer *timer = &slot->early_exit.poll;
 
 	if (slot->is_reaped ||
-	    (slot->sup->node.is_stopping && !upgrade_keeps_memory(&slot->sup->upgrade)))
+	    (slot->sup->node.is_stopping && !upgrade_keeps_memory(&slot->sup->node.upgrade)))
 		return;
 	ev_timer_stop(slot->sup->node.loop, timer);
 	ev_timer_set(timer, 0, POLL_FIRST_S);
@@ -221,10 +206,10 @@ void early_exit_forget(struct slot *slot)
 
 void early_exit_finish(void)
 {
-	siginfo_t info;
+	struct service ended;
 
-	for (size_t i = 0; i < UNREAPED_MAX; i++) {
-		if (unreaped[i].pid != 0)
-			(void)child_wait(&unreaped[i], KILL_MS, &info);
+	for (pid_t pid; (pid = service_pid(SERVICE_UNREAPED)) != 0;) {
+		if (!service_wait(SERVICE_UNREAPED, KILL_MS, &ended))
+			service_release(pid);
 	}
 }

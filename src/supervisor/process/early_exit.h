@@ -34,16 +34,6 @@ void early_exit_check_stuck(struct slot *slot);
 /* Returns true while such a process of this slot exists. It may still change its files. */
 bool early_exit_has_stuck(const struct slot *slot);
 
-/* Reports a clean exit if the worker has declared itself done. Its threads may still run, so
- * no successor may take over its shard yet. */
-void early_exit_check_retired(struct slot *worker);
-
-/* Kills such a process of this slot, if it exists. Returns true once no thread of it can run. */
-bool early_exit_end_retired(struct slot *worker, pid_t pid);
-
-/* True if the child was reported early and still exists. */
-bool early_exit_is_unreaped(pid_t pid);
-
 /* Reaps such a child of the supervisor that executed this one. */
 void early_exit_adopt(struct supervisor *sup, pid_t pid);
 

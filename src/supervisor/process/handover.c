@@ -33,7 +33,6 @@
 #include "crossshard/proxydeath.h"
 #include "crossshard/tickets.h"
 #include "process/roles.h"
-#include "upgrade/state.h"
 
 /* Descriptors that the supervisor needs for itself. */
 enum { FDS_RESERVED = 128, FDS_PER_SLOT = 24, NAME_BYTES = 32 };
@@ -320,7 +319,7 @@ void handover_slot_changed(struct slot *slot)
 	bool keeps_link;
 
 	if (!h || h->state != HELD || policy_is_live(slot->policy.state) ||
-	    upgrade_is_stopping(&slot->sup->upgrade))
+	    upgrade_is_stopping(&slot->sup->node.upgrade))
 		return;
 	log_warn("%s has no successor: closing %u connections", slot_name(slot), count(h));
 	keeps_link = h->keeps_link;

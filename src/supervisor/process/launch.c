@@ -39,7 +39,6 @@
 #include "crossshard/proxydeath.h"
 #include "process/deaths.h"
 #include "process/handover.h"
-#include "process/spawn-local.h"
 #include "process/spawn.h"
 #include "shm/memory.h"
 
@@ -189,8 +188,8 @@ static pid_t fork_role(const struct slot *slot, int credentials, int *ret_contro
 enum { STANDBY_GOSSIP = BH_SHARDS_MAX, STANDBYS };
 
 static struct standby {
-	struct child child;
-	int control;         /* open while the child has a pid */
+	pid_t pid;           /* 0: none */
+	int control;         /* open while there is a process */
 	uint32_t generation; /* 0: none is wanted */
 	ino_t log;           /* its standard error; it would miss a rotation */
 } standbys[STANDBYS];
@@ -207,16 +206,18 @@ static int poll_standby(const struct standby *s)
 {
 	struct pollfd control = { .fd = s->control, .events = POLLIN };
 
-	return s->child.pid == 0 || poll(&control, 1, 0) < 0 ? POLLHUP : control.revents;
+	return s->pid == 0 || poll(&control, 1, 0) < 0 ? POLLHUP : control.revents;
 }
 
-static void on_standby_death(void *owner, const siginfo_t *info)
+static void on_standby_death(const struct service *ended)
 {
-	const struct standby *s = owner;
+	struct standby *s = ended->owner;
 
-	(void)info;
 	close(s->control);
+	s->pid = 0;
 }
+
+const struct service_calls standby_calls = { .on_exit = on_standby_death };
 
 /* Returns true if there is nothing to wait for. The slot need not be in use yet. */
 static bool prepare_standby(struct supervisor *sup, enum role role, uint32_t index)
@@ -226,11 +227,9 @@ static bool prepare_standby(struct supervisor *sup, enum role role, uint32_t ind
 
 	if (s->generation != 0)
 		return poll_standby(s) != 0;
-	if (s->child.pid != 0) /* it has been killed */
+	if (s->pid != 0) /* it has been killed */
 		return false;
-	*s = (struct standby){ .child = { .owner = s, .on_death = on_standby_death },
-			       .generation = slot->generation + 1,
-			       .log = log_inode() };
+	*s = (struct standby){ .generation = slot->generation + 1, .log = log_inode() };
 	const struct slot next = {
 		.sup = sup, .role = role, .index = index, .generation = s->generation
 	};
@@ -238,7 +237,9 @@ static bool prepare_standby(struct supervisor *sup, enum role role, uint32_t ind
 		role == ROLE_GOSSIP ? certificates_peer_bundle(&sup->node.settings) : -1;
 	const pid_t pid = fork_role(&next, credentials, &s->control);
 
-	if (pid > 0 && !child_adopt(sup, &s->child, pid)) {
+	if (pid > 0 && service_adopt(&sup->node, SERVICE_STANDBY, pid, s)) {
+		s->pid = pid;
+	} else if (pid > 0) {
 		kill(pid, SIGKILL);
 		TEMP_FAILURE_RETRY(waitpid(pid, NULL, 0));
 		close(s->control);
@@ -258,22 +259,22 @@ bool spawn_standbys(struct supervisor *sup, uint32_t shards)
 
 void spawn_drop_standbys(void)
 {
-	for (struct standby *s = standbys; s < standbys + STANDBYS; s++) {
-		child_signal(&s->child, SIGKILL);
+	service_signal(SERVICE_STANDBY, SIGKILL);
+	for (struct standby *s = standbys; s < standbys + STANDBYS; s++)
 		s->generation = 0;
-	}
 }
 
 /* Returns its process id and sets *ret_control, or returns 0 if the slot has none. */
 static pid_t take_standby(const struct slot *slot, int *ret_control)
 {
 	struct standby *s = &standbys[slot->role == ROLE_WORKER ? slot->index : STANDBY_GOSSIP];
-	const pid_t pid = s->child.pid;
+	const pid_t pid = s->pid;
 
 	if (slot->role == ROLE_PROXY || slot->role == ROLE_SEARCH ||
 	    s->generation != slot->generation || poll_standby(s) != POLLIN || s->log != log_inode())
 		return 0;
-	child_forget(&s->child);
+	service_release(pid);
+	s->pid = 0;
 	*ret_control = s->control;
 	return pid;
 }

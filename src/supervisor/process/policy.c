@@ -74,6 +74,7 @@ static const struct rule rules[SLOT_STATES][SLOT_EVENTS] = {
 	 * finish. */
 	[SLOT_STARTING] = {
 		[SLOT_SPAWN_FAILED] = GONE,
+		[SLOT_UNWANTED] = REST(0),
 		[SLOT_HELLO] = TO(SLOT_LOADING, NO_TIMER, SLOT_DO_GREET, 0),
 		[SLOT_BAD_HELLO] = KILL(MARK_BLAMED | MARK_MISFIT),
 		[SLOT_VIOLATION] = KILL(MARK_BLAMED),
@@ -280,6 +281,8 @@ struct policy_step policy_next(struct policy *p, enum slot_event event,
 	put_marks(p, rule->marks, now_ms);
 	if (rule->next == AFTER_EXIT) {
 		step.timer_ms = after_exit(p, event, now_ms, jitter);
+		if (limits->backoff_max_ms != 0 && step.timer_ms > limits->backoff_max_ms)
+			step.timer_ms = limits->backoff_max_ms;
 		if (p->state == SLOT_STARTING) {
 			step.actions |= SLOT_DO_SPAWN;
 			step.timer_ms = limits->hello_ms;
@@ -341,6 +344,7 @@ const char *slot_event_name(enum slot_event event)
 	static const char *const names[SLOT_EVENTS] = {
 		[SLOT_START] = "start",
 		[SLOT_SPAWN_FAILED] = "spawn failed",
+		[SLOT_UNWANTED] = "unwanted",
 		[SLOT_HELLO] = "hello",
 		[SLOT_BAD_HELLO] = "hello of another ABI",
 		[SLOT_GRANTED] = "granted",

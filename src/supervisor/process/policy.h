@@ -1,6 +1,6 @@
 /*
- * What the supervisor does with one role slot, as a pure function: a state, an event and the time
- * go in; a new state and a set of actions come out. No clock, no system call, no randomness of its
+ * What the supervisor does with one role slot or service, as a pure function: a state, an event and
+ * the time go in; a new state and a set of actions come out. No clock, no system call, no randomness of its
  * own, so that tests/unit/test_supervisor_policy.c can walk every state with every event.
  */
 #ifndef BULKHEAD_SUPERVISOR_PROCESS_POLICY_H
@@ -30,6 +30,7 @@ enum slot_event {
 	SLOT_RESTART_NOW,  /* operator: restart without waiting for the request at hand */
 	SLOT_SHUTDOWN,     /* the node stops; final */
 	SLOT_SHUTDOWN_NOW, /* the node stops without waiting; final */
+	SLOT_UNWANTED,     /* a service has no work now, so its start is left out */
 	SLOT_EVENTS
 };
 
@@ -46,11 +47,12 @@ enum slot_action {
 };
 
 struct policy_limits {
-	uint32_t hello_ms;    /* spawn to HELLO */
-	uint32_t ready_ms;    /* GO to READY; 0: as long as the heart beats */
-	uint32_t restart_ms;  /* STOP to exit, on a restart */
-	uint32_t shutdown_ms; /* STOP to exit, when the node stops */
-	uint32_t kill_ms;     /* SIGTERM or SIGABRT to SIGKILL, and between two SIGKILLs */
+	uint32_t hello_ms;       /* spawn to HELLO */
+	uint32_t ready_ms;       /* GO to READY; 0: as long as the heart beats */
+	uint32_t restart_ms;     /* STOP to exit, on a restart */
+	uint32_t shutdown_ms;    /* STOP to exit, when the node stops */
+	uint32_t kill_ms;        /* SIGTERM or SIGABRT to SIGKILL, and between two SIGKILLs */
+	uint32_t backoff_max_ms; /* 0: POLICY_BACKOFF_MAX_MS */
 };
 
 /* Delays between deaths and starts. The first restart is immediate; later ones wait from 1 s to

@@ -1,11 +1,8 @@
 #include "process/probe.h"
 
-#include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "bulkhead/base/mem.h"
@@ -15,7 +12,7 @@
 
 #include "process/spawn.h"
 
-enum { PROBE_MS = 30000, OUTPUT_MAX = 32768, ERROR_MAX = PROGRAM_PATH_MAX + 512 };
+enum { OUTPUT_MAX = 32768, ERROR_MAX = PROGRAM_PATH_MAX + 512 };
 
 struct probe;
 
@@ -31,7 +28,6 @@ struct probe {
 	uint64_t tag;
 	const char *role_program;  /* NULL for probe_run() */
 	const struct trial *trial; /* the current one of a list; NULL for probe_run() */
-	struct child child;
 	int output;
 	ev_timer not_started; /* reports a failed start from the event loop */
 	char path[PROGRAM_PATH_MAX];
@@ -67,34 +63,19 @@ static const struct trial worker_and_proxy_trials[] = { { "--version", check_ver
 							{ "--commands", check_commands },
 							{ NULL, NULL } };
 
-/* Returns 0 or a negative errno. */
-static int spawn(struct probe *p, char *const *argv, const char *dir)
-{
-	struct helper helper = { .argv = argv,
-				 .path = p->path,
-				 .in = STDIN_FILENO,
-				 .hold = STDIN_FILENO,
-				 .dir = dir,
-				 .reads_settings = !p->trial };
-	int ends[2], err = program_find(argv[0], p->path);
-
-	if (err != 0)
-		return err;
-	if (pipe2(ends, O_CLOEXEC | O_NONBLOCK) != 0)
-		return -errno;
-	p->output = ends[0];
-	helper.out = ends[1];
-	err = child_start(p->sup, &p->child, &helper);
-	close(ends[1]);
-	if (err != 0)
-		close(ends[0]);
-	return err;
-}
-
 static void start(struct probe *p, char *const *argv, const char *dir)
 {
-	const int err = spawn(p, argv, dir);
+	struct launch launch = { .argv = argv,
+				 .path = p->path,
+				 .out = FD_LINK,
+				 .dir = dir,
+				 .reads_settings = !p->trial,
+				 .ret_link = &p->output,
+				 .owner = p };
+	int err = program_find(argv[0], p->path);
 
+	if (err == 0)
+		err = service_spawn(&p->sup->node, SERVICE_PROBE, &launch);
 	if (err == 0)
 		return;
 	snprintf(p->cause, sizeof(p->cause), "%s", strerror(-err));
@@ -118,23 +99,23 @@ static void finish(struct probe *p, const char *output)
 	mem_free(p);
 }
 
-static void on_death(void *owner, const siginfo_t *info)
+static void on_death(const struct service *s)
 {
-	struct probe *p = owner;
+	struct probe *p = s->owner;
 	char output[OUTPUT_MAX];
 	const ssize_t n = read(p->output, output, sizeof(output) - 1);
 
 	output[n > 0 ? n : 0] = '\0';
 	close(p->output);
-	if (p->child.has_timed_out)
+	if (s->has_timed_out)
 		snprintf(p->cause, sizeof(p->cause), "a trial run did not end within %d ms",
 			 PROBE_MS);
-	else if (info->si_code != CLD_EXITED)
+	else if (s->signal != 0)
 		snprintf(p->cause, sizeof(p->cause), "a trial run was killed by signal %d (%s)",
-			 info->si_status, strsignal(info->si_status));
-	else if (info->si_status != 0)
+			 s->signal, strsignal(s->signal));
+	else if (s->exit_code != 0)
 		snprintf(p->cause, sizeof(p->cause), "a trial run ended with exit status %d",
-			 info->si_status);
+			 s->exit_code);
 	else if (p->trial)
 		p->trial->check(p, output);
 
@@ -143,6 +124,8 @@ static void on_death(void *owner, const siginfo_t *info)
 	else
 		finish(p, output);
 }
+
+const struct service_calls probe_calls = { .on_exit = on_death };
 
 static void on_not_started(struct ev_loop *loop, ev_timer *w, int events)
 {
@@ -156,7 +139,6 @@ static struct probe *create(struct supervisor *sup, probe_fn done, uint64_t tag)
 	struct probe *p = mem_alloc(sizeof(*p));
 
 	*p = (struct probe){ .sup = sup, .done = done, .tag = tag };
-	p->child = (struct child){ .owner = p, .on_death = on_death, .timeout_ms = PROBE_MS };
 	ev_timer_init(&p->not_started, on_not_started, 0.0, 0.0);
 	p->not_started.data = p;
 	return p;

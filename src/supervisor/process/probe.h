@@ -4,6 +4,8 @@
 
 #include "supervisor.h"
 
+enum { PROBE_MS = 30000 }; /* for one trial run */
+
 /* `error` names the program and the cause, or is NULL. `output` is what the program printed. Both
  * are valid only during the call. */
 typedef void (*probe_fn)(struct supervisor *sup, uint64_t tag, const char *error,

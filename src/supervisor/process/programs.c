@@ -25,16 +25,23 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/ipc/monitor.h"
+#include "bulkhead/ipc/relay.h"
+#include "bulkhead/ipc/spans.h"
 #include "bulkhead/supervisor/fdstore.h"
 #include "bulkhead/supervisor/notify.h"
 
 #define SUPERVISOR_NAME "bulkheadd"
 
+/* Services may have no program, or share one. Only the first place of a name is used. */
 static const char *const names[] = {
-	"bulkhead-worker",   "bulkhead-proxy",   "bulkhead-gossip", "bulkhead-search",
-	"bulkhead-archiver", "bulkhead-dialer",  "bulkhead-escrow", "bulkhead-export",
-	"bulkhead-migrate",  "bulkhead-monitor", "bulkhead-relay",  "bulkhead-tracer",
-	"bulkheadctl",
+	"bulkhead-worker",
+	"bulkhead-proxy",
+	"bulkhead-gossip",
+	"bulkhead-search",
+#define SERVICE(id, name, program, ...) program,
+#include "bulkhead/supervisor/services.def"
+#undef SERVICE
 };
 
 enum { PROGRAMS = sizeof(names) / sizeof(names[0]) };
@@ -153,18 +160,25 @@ void program_execute(int fd, const char *path, char *const *argv)
 static size_t index_of(const char *name)
 {
 	for (size_t i = 0; i < PROGRAMS; i++) {
-		if (strcmp(names[i], name) == 0)
+		if (names[i] && strcmp(names[i], name) == 0)
 			return i;
 	}
 	panic("%s is not in the list of programs", name);
+}
+
+static bool is_used(size_t i)
+{
+	return names[i] && index_of(names[i]) == i;
 }
 
 void programs_open(void)
 {
 	if (dirs[DIR_OWN][0] == '\0')
 		find_dirs();
-	for (size_t i = 0; i < PROGRAMS; i++)
-		(void)programs_get(names[i]);
+	for (size_t i = 0; i < PROGRAMS; i++) {
+		if (is_used(i))
+			(void)programs_get(names[i]);
+	}
 }
 
 const struct program *programs_get(const char *name)
@@ -255,6 +269,8 @@ void programs_take_stored(void)
 	if (is_resumed)
 		find_dirs();
 	for (size_t i = 0; i < PROGRAMS; i++) {
+		if (!is_used(i))
+			continue;
 		struct program p = { .name = names[i], .fd = take_stored(names[i]) };
 
 		if (p.fd < 0)
@@ -289,5 +305,5 @@ void programs_unstore(void)
 	int err = is_stored ? fdstore_remove(SUPERVISOR_NAME, true) : 0;
 
 	for (size_t i = 0; i < PROGRAMS && is_stored && err == 0; i++)
-		err = fdstore_remove(names[i], true);
+		err = is_used(i) ? fdstore_remove(names[i], true) : 0;
 }

@@ -16,9 +16,9 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/jobs/cluster.h"
 
 #include "admin/admin.h"
-#include "cluster/sole_primary.h"
 #include "process/handover.h"
 #include "process/probe.h"
 #include "process/roles.h"
@@ -91,7 +91,7 @@ static void ask(struct admin_client *client)
 		 job->is_now ? " without waiting" : "");
 	(void)handover_report_dropped(slot, NULL); /* of a restart that nobody has watched */
 	if (!job->is_now) {
-		sole_primary_begin_pause(slot->sup);
+		sole_primary_begin_pause(&slot->sup->node);
 		handover_ask(slot, (uint32_t)slot->sup->node.settings.restart_deadline_ms);
 		if (slot->role == ROLE_SEARCH)
 			saved_indexes_ask(slot->sup, SAVE_FOR_RESTART);

@@ -16,6 +16,8 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/shardpage.h"
 
+#include "process/spawn.h"
+
 enum { GOSSIP_STOP_MS = 3 * GOSSIP_DRAIN_MS }; /* STOP to SIGKILL */
 
 const char *role_slot_name(enum role role, uint32_t index)
@@ -82,7 +84,6 @@ static void slot_init(struct slot *slot, struct supervisor *sup, enum role role,
 			       .role = role,
 			       .index = index,
 			       .pidfd = -1,
-			       .wal_lock = -1,
 			       .crashpage_fd = -1,
 			       .start = { .mode = START_FRESH } };
 	policy_init(&slot->policy);
@@ -164,17 +165,6 @@ static void send_signal(struct slot *slot, int sig)
 		log_debug("signal %d to %s: %m", sig, slot_label(slot));
 }
 
-static void set_timer(struct slot *slot, const struct policy_step *step)
-{
-	if (step->actions & (SLOT_DO_ARM | SLOT_DO_DISARM))
-		ev_timer_stop(slot->sup->node.loop, &slot->timer);
-	if (step->actions & SLOT_DO_ARM) {
-		ev_now_update(slot->sup->node.loop);
-		ev_timer_set(&slot->timer, step->timer_ms / 1000.0, 0.0);
-		ev_timer_start(slot->sup->node.loop, &slot->timer);
-	}
-}
-
 static void start_process(struct slot *slot)
 {
 	int err = slot->sup->slot_hooks->spawn(slot);
@@ -188,7 +178,7 @@ static void start_process(struct slot *slot)
 
 static void perform(struct slot *slot, const struct policy_step *step)
 {
-	set_timer(slot, step);
+	spawn_set_timer(slot->sup->node.loop, &slot->timer, step);
 	if (step->actions & SLOT_DO_ASK) {
 		slot->asked_ns = clock_mono_ns();
 		channel_send(&slot->channel, CONTROL_STOP, NULL, 0, -1);
@@ -377,6 +367,8 @@ struct role_status slot_status(const struct slot *slot)
 		.still_ms = slot->still_ms,
 		.spawned_ns = slot->spawned_ns,
 		.ready_ns = slot->ready_ns,
+		.has_stuck = slot->early_exit.stuck_pid != 0 &&
+			     service_has(SERVICE_UNREAPED, slot->early_exit.stuck_pid),
 		.deaths = slot->deaths,
 		.log = slot->log,
 		.has_predecessor = slot->died_ns != 0,
@@ -406,13 +398,6 @@ bool role_status_at(const struct node *node, uint32_t position, struct role_stat
 	return true;
 }
 
-int shard_wal_error(const struct node *node, uint32_t shard)
-{
-	if (slot_of(node, ROLE_WORKER, shard)->log == 0)
-		return 0;
-	return (int)log_words_refusal(&node_shard_page(node, shard)->log);
-}
-
 void role_send(const struct node *node, enum role role, uint32_t index, enum control_type type,
 	       const void *payload, size_t len, int fd)
 {
@@ -429,4 +414,48 @@ void role_send_tail(const struct node *node, enum role role, uint32_t index, enu
 void role_fail(const struct node *node, enum role role, uint32_t index, const char *why)
 {
 	slot_violation(slot_of(node, role, index), why);
+}
+
+bool roles_are(const struct node *node, enum role role, enum slot_state state)
+{
+	const struct slot *slot;
+
+	slots_each(slot, i, supervisor_of(node))
+	{
+		if (slot->role == role && slot->policy.state != state)
+			return false;
+	}
+	return true;
+}
+
+bool roles_are_serving(const struct node *node)
+{
+	return roles_are(node, ROLE_PROXY, SLOT_UP) && roles_are(node, ROLE_WORKER, SLOT_UP);
+}
+
+struct channel *role_channel(const struct node *node, enum role role, uint32_t index)
+{
+	return &slot_of(node, role, index)->channel;
+}
+
+void role_wake(const struct node *node, enum role role, uint32_t index)
+{
+	const struct segments *segments = &supervisor_of(node)->segments;
+
+	doorbell_kick(role == ROLE_GOSSIP ? segments->gossip_bell : segments->shard[index].bell);
+}
+
+void worker_restart(const struct node *node, uint32_t shard, bool is_cold)
+{
+	struct slot *worker = slot_of(node, ROLE_WORKER, shard);
+
+	if (is_cold)
+		worker->start.mode = START_COLD;
+	slot_event(worker, SLOT_RESTART);
+}
+
+void roles_announce_shards(const struct node *node)
+{
+	for (uint32_t i = 0; i < node->shards; i++)
+		roles_announce_shard(slot_of(node, ROLE_WORKER, i));
 }

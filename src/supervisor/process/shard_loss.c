@@ -3,8 +3,7 @@
 #include <sysexits.h>
 
 #include "bulkhead/base/log.h"
-
-#include "snapshots.h"
+#include "bulkhead/jobs/saves.h"
 
 /* A replica that has been away for long may still return, so the entries that the proxies have
  * freed count too. Tools that only fetch an RDB file announce no port. */
@@ -24,7 +23,7 @@ static bool has_had_replica(const struct supervisor *sup)
 bool shard_loss_stops_node(const struct supervisor *sup)
 {
 	return (sup->node.was_ready || sup->node.is_adopted) &&
-	       (snapshots_has_saved_data(sup) || has_had_replica(sup));
+	       (snapshots_has_saved_data(&sup->node) || has_had_replica(sup));
 }
 
 /* A master that returns before Sentinel has replaced it would overwrite its replicas with older

@@ -20,15 +20,15 @@
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/crdt/delta.h"
+#include "bulkhead/jobs/operations.h"
+#include "bulkhead/jobs/saves.h"
+#include "bulkhead/jobs/wal.h"
 #include "bulkhead/mesh/page.h"
 #include "bulkhead/supervisor/notify.h"
 
 #include "admin/admin.h"
-#include "operations/operations.h"
 #include "process/roles.h"
-#include "snapshots.h"
 #include "upgrade/upgrade.h"
-#include "wal/logswitch_state.h"
 
 #define STOP_ADVICE \
 	"Fix the cause in the server log and stop again, or send SHUTDOWN NOSAVE to stop without " \
@@ -168,7 +168,7 @@ static bool may_discard_data(void)
 /* After the supervisor has renamed a new WAL, each worker syncs that name. */
 static bool is_wal_name_unsynced(const struct supervisor *sup)
 {
-	for (uint32_t i = 0; i < sup->node.shards && logswitch_has_all(sup); i++) {
+	for (uint32_t i = 0; i < sup->node.shards && logswitch_has_all(); i++) {
 		const struct shardpage *page = node_shard_page(&sup->node, i);
 
 		if (page->log.base == LOG_BASE_SAVED && page->checkpoint.error == 0)
@@ -184,8 +184,8 @@ static bool awaits_wal_switch(struct supervisor *sup)
 
 	if (may_discard_data() || (!sup->node.was_ready && !sup->node.is_adopted) ||
 	    (!sup->node.settings.appendonly && !sup->node.is_appendonly_proposed &&
-	     !snapshots_save_at_stop(sup)) ||
-	    (!operations_judge(sup, OPERATION_STOP).why && !is_wal_name_unsynced(sup)))
+	     !snapshots_save_at_stop(&sup->node)) ||
+	    (!operations_judge(&sup->node, OPERATION_STOP).why && !is_wal_name_unsynced(sup)))
 		return false;
 	request.has_awaited_wal |=
 		sup->node.settings.appendonly && !sup->node.is_appendonly_proposed;
@@ -217,7 +217,7 @@ static void cancel(struct supervisor *sup, const char *why)
 
 	w->is_waiting = w->until_ms = 0;
 	w->aborts++;
-	snapshots_shutdown_asked(sup, false, 0);
+	snapshots_shutdown_asked(false, 0);
 	log_warn("the shutdown was aborted %s", why);
 	notify_send("STATUS=Running");
 	admin_stop_aborted(sup, why);
@@ -233,7 +233,7 @@ static bool has_unwritable_wal(const struct supervisor *sup)
 
 		is_failing |= log->error != 0 && log->committed > log->synced;
 	}
-	return is_failing && sup->node.settings.appendonly && logswitch_has_all(sup) &&
+	return is_failing && sup->node.settings.appendonly && logswitch_has_all() &&
 	       (sup->node.was_ready || sup->node.is_adopted) &&
 	       !(sup->node.has_gossip && has_current_peer(sup, false));
 }
@@ -249,9 +249,9 @@ static bool secure_data(struct supervisor *sup)
 			cancel(sup, "because the WAL cannot be written. " STOP_ADVICE);
 		return false;
 	}
-	if (!snapshots_save_at_stop(sup))
+	if (!snapshots_save_at_stop(&sup->node))
 		return true;
-	const enum stop_save save = snapshots_save_before_stop(sup);
+	const enum stop_save save = snapshots_save_before_stop(&sup->node);
 
 	if (save == STOP_SAVE_FAILED) {
 		cancel(sup, "because the data cannot be saved. " STOP_ADVICE);
@@ -268,8 +268,8 @@ static void stop(struct supervisor *sup)
 		return;
 	if (request.is_restart) {
 		upgrade_after_stop(sup);
-	} else if (request.has_awaited_wal && !may_discard_data() && !logswitch_has_all(sup) &&
-		   !snapshots_save_at_stop(sup)) {
+	} else if (request.has_awaited_wal && !may_discard_data() && !logswitch_has_all() &&
+		   !snapshots_save_at_stop(&sup->node)) {
 		log_error("stopping without a WAL: the data in memory is not saved");
 		sup->exit_code = EX_IOERR;
 	}
@@ -287,7 +287,7 @@ static void begin(struct supervisor *sup, bool is_by_client, uint32_t flags)
 	}
 	if (is_by_client || !w->is_waiting) {
 		request.flags = flags;
-		snapshots_shutdown_asked(sup, is_by_client, flags);
+		snapshots_shutdown_asked(is_by_client, flags);
 	}
 	if (!w->is_waiting) {
 		request.begun_ms = clock_mono_ms();

@@ -1,4 +1,4 @@
-/* Forks and executes the auxiliary programs. launch.c does that for roles. */
+/* Forks and executes the services. launch.c does that for roles. */
 #include "process/spawn.h"
 
 #include <errno.h>
@@ -22,8 +22,6 @@
 #include "bulkhead/ipc/relay.h"
 #include "bulkhead/ipc/spans.h"
 
-#include "process/spawn-local.h"
-
 #ifndef P_PIDFD
 #define P_PIDFD 3
 #endif
@@ -37,20 +35,21 @@ const char *spawn_program_name(enum role role)
 	return role == ROLE_WORKER ? "bulkhead-worker" : "bulkhead-proxy";
 }
 
-void spawn_locate(const struct supervisor *sup)
+void spawn_locate(const struct node *node)
 {
 	programs_open();
 	programs_require(spawn_program_name(ROLE_PROXY));
 	programs_require(spawn_program_name(ROLE_WORKER));
-	if (cluster_mode(&sup->node.settings).is_member) {
+	programs_require("bulkhead-escrow");
+	if (cluster_mode(&node->settings).is_member) {
 		programs_require(spawn_program_name(ROLE_GOSSIP));
 		programs_require("bulkhead-dialer");
 	}
-	if (sup->node.settings.admin_port != 0 || sup->node.settings.statsd_address[0] != '\0')
+	if (node->settings.admin_port != 0 || node->settings.statsd_address[0] != '\0')
 		programs_require(MONITOR_PROGRAM);
-	if (sup->node.settings.otlp_endpoint[0] != '\0')
+	if (node->settings.otlp_endpoint[0] != '\0')
 		programs_require(TRACER_PROGRAM);
-	if (sup->node.settings.primary_port != 0)
+	if (node->settings.primary_port != 0)
 		programs_require(RELAY_PROGRAM);
 }
 
@@ -101,55 +100,99 @@ int open_child(pid_t pid)
 	return pidfd;
 }
 
-/* ---- helpers -------------------------------------------------------------------------------- */
-
-/* Where ipc/export.h wants the exporter's. */
-enum { HELPER_HOLD_FD = EXPORT_HOLD_FD, HELPER_PROGRAM_FD, HELPER_FIRST_FREE };
-
-int spawn_pin(const struct supervisor *sup, const char *name)
+void spawn_set_timer(struct ev_loop *loop, ev_timer *timer, const struct policy_step *step)
 {
-	const int fd = fcntl(programs_require(name)->fd, F_DUPFD_CLOEXEC, 0);
-
-	(void)sup;
-	if (fd < 0)
-		fatal(EX_OSFILE, "cannot open %s: %m", name);
-	return fd;
+	if (step->actions & (SLOT_DO_ARM | SLOT_DO_DISARM))
+		ev_timer_stop(loop, timer);
+	if (step->actions & SLOT_DO_ARM) {
+		ev_now_update(loop);
+		ev_timer_set(timer, step->timer_ms / 1000.0, 0.0);
+		ev_timer_start(loop, timer);
+	}
 }
 
-int spawn_queue_listeners(const int *fds, uint32_t count)
+/* ---- services ---- */
+
+/* Where ipc/export.h wants the exporter's. */
+enum { EXTRA_FD = EXPORT_HOLD_FD, PROGRAM_FD, FIRST_FREE_FD };
+
+static int queue_listener(int queue, uint32_t index, int fd)
 {
-	int pair[2], err = 0;
+	const struct control_bell which = { .index = index };
 
-	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, pair) != 0)
-		return -errno;
-	for (uint32_t i = 0; i < count && err == 0; i++) {
-		const struct control_bell which = { .index = i };
+	return control_send(queue, 0, CONTROL_LISTENER, &which, sizeof(which), NULL, 0, fd);
+}
 
-		err = control_send(pair[0], 0, CONTROL_LISTENER, &which, sizeof(which), NULL, 0,
-				   fds[i]);
+static int queue_listeners(const struct supervisor *sup, int port, int queue)
+{
+	uint32_t count = 0;
+	int err = 0;
+
+	for (uint32_t i = 0; port == FD_ADMIN_PORT && i < sup->admin_listeners && err == 0; i++)
+		err = queue_listener(queue, i, sup->admin_listener[i]);
+	for (uint32_t i = 0; port == FD_PRIMARY_PORT && i < sup->node.listeners && err == 0; i++) {
+		if (sup->node.listener[i].type == LISTENER_PRIMARY)
+			err = queue_listener(queue, count++, sup->node.listener[i].fd);
 	}
-	close(pair[0]);
-	if (err != 0)
-		close(pair[1]);
-	return err != 0 ? err : pair[1];
+	return err;
+}
+
+/* ends[0] is the supervisor's. Returns 0 or a negative errno. */
+static int open_pair(int type, int ends[2])
+{
+	if (socketpair(AF_UNIX, type | SOCK_CLOEXEC, 0, ends) != 0)
+		return -errno;
+	io_set_nonblock(ends[0], true);
+	return 0;
+}
+
+static int open_link(const struct service_row *row, int ends[2])
+{
+	static const int types[] = { [LINK_STREAM] = SOCK_STREAM,
+				     [LINK_POLLED] = SOCK_STREAM | SOCK_NONBLOCK,
+				     [LINK_PACKETS] = SOCK_SEQPACKET };
+
+	if (row->link == LINK_PIPE)
+		return pipe2(ends, O_CLOEXEC | O_NONBLOCK) == 0 ? 0 : -errno;
+	return row->link == LINK_NONE ? 0 : open_pair(types[row->link], ends);
+}
+
+/* Makes the socket that a special value of launch.in stands for. */
+static int open_input(const struct node *node, int in, int ends[2])
+{
+	if (in == FD_CLIENT)
+		return open_pair(SOCK_STREAM, ends);
+	if (in != FD_PRIMARY_PORT && in != FD_ADMIN_PORT && in != FD_NO_PORT)
+		return 0;
+	const int err = open_pair(SOCK_SEQPACKET | SOCK_NONBLOCK, ends);
+
+	return err != 0 ? err : queue_listeners(supervisor_of(node), in, ends[0]);
+}
+
+static int resolve(const struct node *node, int fd, int link, int otherwise)
+{
+	if (fd == FD_GOSSIP_PAGE)
+		return supervisor_of(node)->segments.gossip_ro;
+	if (fd == FD_LINK)
+		return link;
+	return fd > 0 ? fd : otherwise;
 }
 
 /* Each of them out of the others' way first. */
-static bool set_helper_descriptors(const struct helper *h)
+static bool set_descriptors(const struct launch *l, int program)
 {
-	int in = fcntl(h->in, F_DUPFD, HELPER_FIRST_FREE);
-	int out = fcntl(h->out, F_DUPFD, HELPER_FIRST_FREE);
-	int hold = fcntl(h->hold, F_DUPFD, HELPER_FIRST_FREE);
-	int program = fcntl(h->program, F_DUPFD, HELPER_FIRST_FREE);
+	const int in = fcntl(l->in, F_DUPFD, FIRST_FREE_FD);
+	const int out = fcntl(l->out, F_DUPFD, FIRST_FREE_FD);
+	const int extra = fcntl(l->extra, F_DUPFD, FIRST_FREE_FD);
 
-	return in >= 0 && out >= 0 && hold >= 0 && dup2(in, STDIN_FILENO) >= 0 &&
-	       dup2(out, STDOUT_FILENO) >= 0 && dup2(hold, HELPER_HOLD_FD) >= 0 &&
-	       dup3(program, HELPER_PROGRAM_FD, O_CLOEXEC) >= 0 &&
-	       close_range(HELPER_FIRST_FREE, ~0u, 0) == 0;
+	program = fcntl(program, F_DUPFD, FIRST_FREE_FD);
+	return in >= 0 && out >= 0 && extra >= 0 && dup2(in, STDIN_FILENO) >= 0 &&
+	       dup2(out, STDOUT_FILENO) >= 0 && dup2(extra, EXTRA_FD) >= 0 &&
+	       dup3(program, PROGRAM_FD, O_CLOEXEC) >= 0 && close_range(FIRST_FREE_FD, ~0u, 0) == 0;
 }
 
 /* The child's side of the fork. It has nothing to finish when the supervisor dies. */
-static _Noreturn void become_helper(const struct helper *h, pid_t supervisor)
+static _Noreturn void become_service(const struct launch *l, int program, pid_t supervisor)
 {
 	setsid();
 	reset_signals();
@@ -158,49 +201,73 @@ static _Noreturn void become_helper(const struct helper *h, pid_t supervisor)
 		_exit(EX_TEMPFAIL);
 	if (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) != 0)
 		log_warn("cannot set no_new_privs: %m");
-	if (setpriority(PRIO_PROCESS, 0, getpriority(PRIO_PROCESS, 0) + h->nice) != 0)
-		log_debug("priority of %s: %m", h->argv[0]);
+	if (setpriority(PRIO_PROCESS, 0, getpriority(PRIO_PROCESS, 0) + l->nice) != 0)
+		log_debug("priority of %s: %m", l->argv[0]);
 	set_oom_score(OOM_SCORE_HELPER);
-	if (h->dir && chdir(h->dir) != 0)
-		log_debug("%s: %m", h->dir);
-	if (!set_helper_descriptors(h)) {
-		log_error("cannot set up file descriptors for %s: %m", h->argv[0]);
+	if (l->dir && chdir(l->dir) != 0)
+		log_debug("%s: %m", l->dir);
+	if (!set_descriptors(l, program)) {
+		log_error("cannot set up file descriptors for %s: %m", l->argv[0]);
 		_exit(EX_OSERR);
 	}
-	if (!h->reads_settings)
+	if (!l->reads_settings)
 		settings_drop_secret_variables();
-	if (h->program != 0)
-		program_execute(HELPER_PROGRAM_FD, h->path, h->argv);
+	if (program != 0)
+		program_execute(PROGRAM_FD, l->path, l->argv);
 	else
-		execv(h->path, h->argv);
-	log_error("cannot execute %s: %m", h->argv[0]);
+		execv(l->path, l->argv);
+	log_error("cannot execute %s: %m", l->argv[0]);
 	_exit(EX_OSFILE);
 }
 
-int spawn_helper(const struct helper *helper, pid_t *ret_pid)
+static int fork_service(struct launch l, const char *name, int pinned, pid_t *ret_pid)
 {
-	struct helper h = *helper;
-	pid_t supervisor = getpid(), pid;
-	int pidfd;
+	char *argv[LAUNCH_ARGS_MAX + 2] = { (char *)name };
+	const pid_t supervisor = getpid();
 
-	if (!h.path) {
-		const struct program *program = programs_get(h.argv[0]);
+	if (name) {
+		const struct program *program = programs_get(name);
 
 		if (!program)
 			return -errno;
-		h.path = program->path;
-		if (h.program == 0)
-			h.program = program->fd;
+		memcpy(argv + 1, l.args, sizeof(l.args));
+		l.argv = argv;
+		l.path = program->path;
+		pinned = pinned != 0 ? pinned : program->fd;
 	}
-	pid = fork();
-	if (pid == 0)
-		become_helper(&h, supervisor);
-	if (pid < 0)
-		return -errno;
-	pidfd = open_child(pid);
-	if (pidfd >= 0)
-		*ret_pid = pid;
-	return pidfd;
+	*ret_pid = fork();
+	if (*ret_pid == 0)
+		become_service(&l, pinned, supervisor);
+	return *ret_pid < 0 ? -errno : open_child(*ret_pid);
+}
+
+int spawn_service(const struct node *node, const struct service_row *row, int pinned,
+		  const struct launch *launch, pid_t *ret_pid, int *ret_link)
+{
+	struct launch l = *launch;
+	int link[2] = { -1, -1 }, input[2] = { -1, -1 };
+	int result = open_link(row, link);
+
+	if (result == 0)
+		result = open_input(node, l.in, input);
+	if (result == 0 && l.greet)
+		result = l.greet(node, link[0]);
+	l.in = input[1] >= 0 ? input[1] : resolve(node, l.in, link[1], STDIN_FILENO);
+	l.out = resolve(node, l.out, link[1], STDOUT_FILENO);
+	l.extra = resolve(node, l.extra, link[1], STDERR_FILENO);
+	if (result == 0)
+		result = fork_service(l, row->program, pinned, ret_pid);
+	if (result >= 0 && launch->in == FD_CLIENT)
+		channel_send(&supervisor_of(node)->proxy[0].channel, CONTROL_LOADER, "", 0,
+			     input[0]);
+	const int unused[] = { link[1], input[0], input[1], result < 0 ? link[0] : -1 };
+
+	for (size_t i = 0; i < sizeof(unused) / sizeof(unused[0]); i++) {
+		if (unused[i] >= 0)
+			close(unused[i]);
+	}
+	*ret_link = link[0];
+	return result;
 }
 
 bool spawn_has_ended(int pidfd, siginfo_t *ret)

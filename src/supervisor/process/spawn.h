@@ -1,8 +1,10 @@
-/* Starting an auxiliary program. */
+/* What the start of roles (launch.c) and of services (service.c) have in common. */
 #ifndef BULKHEAD_SUPERVISOR_PROCESS_SPAWN_H
 #define BULKHEAD_SUPERVISOR_PROCESS_SPAWN_H
 
 #include <signal.h>
+
+#include "bulkhead/supervisor/service.h"
 
 #include "process/programs.h"
 #include "supervisor.h"
@@ -11,29 +13,26 @@
 const char *spawn_program_name(enum role role);
 
 /* Opens the node's programs. At start: fatal(EX_OSFILE) if the settings need a missing one. */
-void spawn_locate(const struct supervisor *sup);
+void spawn_locate(const struct node *node);
 
-/* A program that is no role: it does one thing and ends. */
-struct helper {
-	char *const *argv;   /* its name first, NULL last */
-	int program;         /* by spawn_pin(); 0: the node's program of that name */
-	const char *path;    /* a file to execute instead, for a trial run; NULL: none */
-	int in, out, hold;   /* copies of them are its descriptors 0, 1 and 3; 2 is the log */
-	int nice;            /* more than the roles have */
-	const char *dir;     /* its working directory, if that exists; NULL: the supervisor's */
-	bool reads_settings; /* it inherits the variables that hold secret settings */
-};
+/* Starts a process for service_spawn(). `pinned` is a descriptor of its program, or 0 for the
+ * node's. Returns a pidfd or a negative errno. The pidfd and *ret_link (or -1) are the caller's. */
+int spawn_service(const struct node *node, const struct service_row *row, int pinned,
+		  const struct launch *launch, pid_t *ret_pid, int *ret_link);
 
-/* A descriptor of the program, which stays the same when the node adopts another one. At start:
- * fatal(EX_OSFILE) if it is not there. */
-int spawn_pin(const struct supervisor *sup, const char *name);
+/* Does with the timer what the policy has decided. */
+void spawn_set_timer(struct ev_loop *loop, ev_timer *timer, const struct policy_step *step);
 
-/* Returns a socket from which a program can read one CONTROL_LISTENER for each descriptor, or a
- * negative errno. */
-int spawn_queue_listeners(const int *fds, uint32_t count);
+/* What the OOM killer should prefer (PROTOCOLS 6): it counts the arenas, which every role maps,
+ * against each process; killing a worker is a pause, killing a proxy loses connections. */
+enum { OOM_SCORE_WORKER = 500, OOM_SCORE_PROXY = -300, OOM_SCORE_HELPER = 1000 };
 
-/* Starts it, for child_start(). Returns a pidfd, which is the caller's, or a negative errno. */
-int spawn_helper(const struct helper *helper, pid_t *ret_pid);
+/* In the child, between fork and exec. */
+void reset_signals(void);
+void set_oom_score(int score);
+
+/* In the supervisor, after fork. */
+int open_child(pid_t pid);
 
 /* Has the process of the pidfd ended? Then it is reaped, and *ret says how. */
 bool spawn_has_ended(int pidfd, siginfo_t *ret);

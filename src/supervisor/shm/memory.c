@@ -31,15 +31,15 @@
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/ipc/searchpage.h"
 #include "bulkhead/ipc/shardpage.h"
+#include "bulkhead/jobs/saves.h"
 #include "bulkhead/supervisor/cgroup.h"
 #include "bulkhead/supervisor/proc.h"
+#include "bulkhead/supervisor/service.h"
 
-#include "exports.h"
 #include "shm/allowance.h"
 #include "shm/segments.h"
 #include "shm/sync_loan.h"
 #include "shm/transient.h"
-#include "snapshots.h"
 
 #define PROC_FILE_MAX 8192
 #define STAT_BLOCK_BYTES 512 /* whatever st_blksize says */
@@ -194,7 +194,7 @@ static void add_processes(struct supervisor *sup, struct figures *f)
 	struct slot *slot;
 
 	add_process(f, getpid());
-	f->private += snapshots_memory(sup);
+	f->private += snapshots_memory();
 	slots_each(slot, i, sup)
 	{
 		f->pages += segment_bytes(slot->crashpage_fd);
@@ -218,17 +218,16 @@ static void add_processes(struct supervisor *sup, struct figures *f)
 			add_holder(f, LEDGER_SEARCH, slot, bytes);
 		}
 	}
-	for (const struct child *c = child_next(NULL); c; c = child_next(c)) {
-		const uint64_t before = f->private + f->page_tables;
+	for (const struct service *s = service_next(NULL); s; s = service_next(s)) {
+		const struct process_memory m = memory_of_process(s->pid);
+		const bool is_loan = service_row(s->id)->memory == CHARGE_LOAN;
+		const uint64_t bytes = m.private_bytes + (is_loan ? m.shared_bytes : 0);
 
-		if (c->memory != CHILD_MEMORY_NONE)
-			add_process(f, c->pid);
-		if (c->memory == CHILD_MEMORY_ALL)
-			f->private += memory_of_process(c->pid).shared_bytes;
-		if (c->pid == exports_pid(sup))
-			f->loans += f->private + f->page_tables - before;
+		f->private += bytes;
+		f->page_tables += m.table_bytes;
+		f->loans += is_loan ? bytes + m.table_bytes : 0;
 	}
-	f->loans += exports_buffer_bytes(sup) + sync_loan_measure(sup);
+	f->loans += exports_buffer_bytes(&sup->node) + sync_loan_measure(sup);
 }
 
 static void add_charge(const struct searchpage *page, uint64_t limit, struct figures *f)

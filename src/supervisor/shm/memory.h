@@ -15,7 +15,4 @@ void memory_probe_pages(struct supervisor *sup);
  * more. 0: no limit. A dataset above a lower node-memory still loads, and can then only shrink. */
 uint64_t memory_load_limit(const struct supervisor *sup);
 
-/* Returns the bytes that the host has free or can reclaim; UINT64_MAX if it does not tell. */
-uint64_t memory_available(void);
-
 #endif

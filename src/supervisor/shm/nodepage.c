@@ -284,15 +284,17 @@ bool nodepage_is_kept(void)
 	return fdstore_has(STORE_NAME);
 }
 
-void nodepage_discard(struct supervisor *sup)
+void nodepage_discard(const struct node *node)
 {
+	struct supervisor *sup = supervisor_of(node);
+
 	if (nodepage_is_kept() && take_page(sup))
 		drop_page(sup);
 }
 
 /* Resharding is the step that can fail, so the memory is dropped only after it. */
 static void recover_instead(struct supervisor *sup, const char *reason,
-			    void (*open_wal)(struct supervisor *sup))
+			    void (*open_wal)(struct node *node))
 {
 	if (page_state(sup) != NODEPAGE_SAVED || !sup->node.settings.appendonly ||
 	    log_count_shards(sup->node.dir_fd) == 0)
@@ -301,15 +303,15 @@ static void recover_instead(struct supervisor *sup, const char *reason,
 		      "undo the change to get the data back",
 		      reason);
 	log_info("%s: recovering from disk", reason);
-	open_wal(sup);
+	open_wal(&sup->node);
 	drop_page(sup);
 	make_page(sup);
 }
 
-void nodepage_prepare_shards(struct supervisor *sup, uint32_t number, uint32_t count,
+void nodepage_prepare_shards(const struct node *node, uint32_t number, uint32_t count,
 			     const char *rule)
 {
-	struct nodepage *page = sup->segments.node_map;
+	struct nodepage *page = supervisor_of(node)->segments.node_map;
 
 	snprintf(page->prepared_colocate, sizeof(page->prepared_colocate), "%s", rule);
 	page->prepared = (uint64_t)number << 32 | count;
@@ -323,9 +325,9 @@ static bool get_prepared_rule(const struct nodepage *page, struct colocate_rule 
 }
 
 /* It can be repeated until its last store. */
-void nodepage_settle_shards(struct supervisor *sup, bool is_committed)
+void nodepage_settle_shards(const struct node *node, bool is_committed)
 {
-	struct nodepage *page = sup->segments.node_map;
+	struct nodepage *page = supervisor_of(node)->segments.node_map;
 	struct colocate_rule rule;
 
 	if (is_committed) {
@@ -361,18 +363,18 @@ static void resolve_reshard(struct supervisor *sup)
 		return;
 	if (sup->node.settings.appendonly && fsync(sup->node.dir_fd) != 0)
 		fatal(EX_IOERR, "cannot sync the directory %s: %m", sup->node.dir);
-	nodepage_settle_shards(sup, page->shard_set == page->prepared >> 32 ||
-					    !sup->node.settings.appendonly ||
-					    is_wal_of_prepared_set(sup));
+	nodepage_settle_shards(&sup->node, page->shard_set == page->prepared >> 32 ||
+						   !sup->node.settings.appendonly ||
+						   is_wal_of_prepared_set(sup));
 }
 
-bool nodepage_open(struct supervisor *sup, void (*open_wal)(struct supervisor *sup))
+bool nodepage_open(struct supervisor *sup, void (*open_wal)(struct node *node))
 {
 	struct node_shape wanted;
 	char reason[512];
 
 	if (!nodepage_is_kept() || !take_page(sup)) {
-		open_wal(sup); /* may choose the number of shards */
+		open_wal(&sup->node); /* may choose the number of shards */
 		make_page(sup);
 		return false;
 	}
@@ -392,8 +394,9 @@ bool nodepage_open(struct supervisor *sup, void (*open_wal)(struct supervisor *s
 	return true;
 }
 
-void nodepage_complete(struct supervisor *sup)
+void nodepage_complete(const struct node *node)
 {
+	struct supervisor *sup = supervisor_of(node);
 	struct nodepage *page = sup->segments.node_map;
 
 	page->shape.proxies = sup->node.proxies;
@@ -401,9 +404,9 @@ void nodepage_complete(struct supervisor *sup)
 	memcpy(page->commands.fingerprint, command_numbers()->fingerprint,
 	       sizeof(page->commands.fingerprint));
 	__atomic_store_n(&page->commands.count, command_numbers()->count, __ATOMIC_RELEASE);
-	if (!nodepage_is_torn(sup))
+	if (!nodepage_is_torn(&sup->node))
 		atomic_store_explicit(&page->state, NODEPAGE_WHOLE, memory_order_release);
-	sup->node.clock_page->is_memory_kept = !nodepage_is_torn(sup) && fdstore_holds_all();
+	sup->node.clock_page->is_memory_kept = !nodepage_is_torn(&sup->node) && fdstore_holds_all();
 }
 
 void nodepage_note_saved(struct supervisor *sup)
@@ -418,10 +421,10 @@ void nodepage_abandon(struct supervisor *sup)
 	atomic_store_explicit(&sup->segments.node_map->state, NODEPAGE_NEW, memory_order_release);
 }
 
-bool nodepage_is_torn(const struct supervisor *sup)
+bool nodepage_is_torn(const struct node *node)
 {
-	return atomic_load_explicit(&sup->segments.node_map->state, memory_order_relaxed) ==
-	       NODEPAGE_TORN;
+	return atomic_load_explicit(&supervisor_of(node)->segments.node_map->state,
+				    memory_order_relaxed) == NODEPAGE_TORN;
 }
 
 void nodepage_tear(struct supervisor *sup, const char *name, int err)
@@ -436,4 +439,9 @@ void nodepage_tear(struct supervisor *sup, const char *name, int err)
 	atomic_store_explicit(&page->state, NODEPAGE_TORN, memory_order_release);
 	if (sup->node.clock_page)
 		sup->node.clock_page->is_memory_kept = false;
+}
+
+_Atomic uint64_t *nodepage_wal_state(const struct node *node)
+{
+	return &supervisor_of(node)->segments.node_map->log;
 }

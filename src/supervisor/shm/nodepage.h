@@ -58,7 +58,7 @@ struct nodepage {
 	_Atomic uint64_t worker[BH_SHARDS_MAX]; /* nodepage_pack() */
 	_Atomic uint64_t proxy[BH_PROXIES_MAX];
 	struct node_requests requests[BH_PROXIES_MAX][BH_RING_GENERATIONS];
-	_Atomic uint64_t log;              /* logswitch.h */
+	_Atomic uint64_t log;              /* jobs/wal.h */
 	struct command_numbers commands;   /* that the rings and counters may name */
 	char colocate[COLOCATE_TEXT_SIZE]; /* the text of the arenas' placement rule */
 	/* Online reshards number their sets of shards: the one in use, and the last one made. */
@@ -94,9 +94,6 @@ struct slot;
 /* True if an earlier node's page came back. */
 bool nodepage_is_kept(void);
 
-/* Waits for the end of the previous instance, and gives up its memory. Before nodepage_open(). */
-void nodepage_discard(struct supervisor *sup);
-
 /*
  * At the start, before anything else is made: takes the page that came back, or makes one. Waits
  * until no process of the earlier node is left. Brings sup->node.settings into line where they leave the
@@ -104,10 +101,7 @@ void nodepage_discard(struct supervisor *sup);
  * not fit, they are dropped if the files hold the same data, and otherwise that is fatal.
  * `open_wal` runs before a new page is made.
  */
-bool nodepage_open(struct supervisor *sup, void (*open_wal)(struct supervisor *sup));
-
-/* From now on the next supervisor takes over. */
-void nodepage_complete(struct supervisor *sup);
+bool nodepage_open(struct supervisor *sup, void (*open_wal)(struct node *node));
 
 /* All processes have exited and all data is durable: a next supervisor that cannot use the
  * segments may recover from the files instead. */
@@ -116,17 +110,8 @@ void nodepage_note_saved(struct supervisor *sup);
 /* The memory lacks a shard, so the next supervisor must start from the files. */
 void nodepage_abandon(struct supervisor *sup);
 
-/* A reshard's set of shards is complete, and no worker runs. From now on the next supervisor takes
- * over that set, unless there is a WAL that has another count or rule. */
-void nodepage_prepare_shards(struct supervisor *sup, uint32_t number, uint32_t count,
-			     const char *rule);
-/* Records the outcome. No worker may start before that. */
-void nodepage_settle_shards(struct supervisor *sup, bool is_committed);
-
 /* Something in use is not in the store: the next supervisor will not take over. */
 void nodepage_tear(struct supervisor *sup, const char *name, int err);
-
-bool nodepage_is_torn(const struct supervisor *sup);
 
 /* A share in the lifeline for a process that is about to be made, or a negative errno. */
 int nodepage_lifeline(const struct supervisor *sup);

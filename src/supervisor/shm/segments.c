@@ -78,7 +78,7 @@ static void store(struct supervisor *sup, const char *name, int fd)
 {
 	int err;
 
-	if (nodepage_is_torn(sup))
+	if (nodepage_is_torn(&sup->node))
 		return;
 	err = fdstore_put(name, fd, true);
 	if (err != 0)
@@ -400,17 +400,17 @@ void segments_send_worker(struct slot *worker)
 	}
 }
 
-void segments_send_agent(const struct supervisor *sup, struct channel *to)
+void segments_send_agent(const struct node *node, struct channel *to)
 {
-	const struct segments *seg = &sup->segments;
+	const struct segments *seg = &supervisor_of(node)->segments;
 
 	segments_send(to, SEGMENT_CLOCK, 0, CLOCKPAGE_BYTES, false, seg->clock_ro);
-	for (uint32_t i = 0; i < sup->node.shards; i++) {
+	for (uint32_t i = 0; i < node->shards; i++) {
 		segments_send(to, SEGMENT_SHARDPAGE, i, seg->page_bytes, true, seg->shard[i].page);
 		segments_send(to, SEGMENT_REPLIES, i, seg->replies_bytes, false,
 			      seg->shard[i].replies_ro);
 	}
-	for (uint32_t i = 0; i < sup->node.proxies; i++) {
+	for (uint32_t i = 0; i < node->proxies; i++) {
 		for (uint32_t g = 0; g < BH_RING_GENERATIONS; g++) {
 			if (seg->proxy[i].requests[g].generation != 0)
 				send_requests(to, i, &seg->proxy[i].requests[g], false);
@@ -532,7 +532,7 @@ bool segments_can_add_requests(const struct supervisor *sup, uint32_t slot, uint
  * shard and remembered on another, and they all forget or remember it together with the store. */
 static int store_requests(struct supervisor *sup, const char *name, int fd)
 {
-	int err = nodepage_is_torn(sup) ? 0 : fdstore_put(name, fd, false);
+	int err = nodepage_is_torn(&sup->node) ? 0 : fdstore_put(name, fd, false);
 
 	if (err == 0 || err == -EAGAIN)
 		return err;
@@ -632,4 +632,22 @@ void segments_unmap_shard_pages(void)
 		region_unmap(shard_pages[i], SHARDPAGE_UNDO_OFFSET);
 		shard_pages[i] = NULL;
 	}
+}
+
+bool segments_have_dead_requests(const struct node *node)
+{
+	for (uint32_t i = 0; i < node->proxies; i++) {
+		for (uint32_t g = 0; g < BH_RING_GENERATIONS; g++) {
+			if (supervisor_of(node)->segments.proxy[i].requests[g].is_dead)
+				return true;
+		}
+	}
+	return false;
+}
+
+int shard_wal_error(const struct node *node, uint32_t shard)
+{
+	if (supervisor_of(node)->worker[shard].log == 0)
+		return 0;
+	return (int)log_words_refusal(&node_shard_page(node, shard)->log);
 }

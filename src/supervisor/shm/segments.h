@@ -11,9 +11,6 @@
  * stays in use. */
 void segments_open(struct supervisor *sup, bool (*keeps_link)(const struct slot *proxy));
 
-enum { SEGMENT_NAME_BYTES = 64 };
-/* Writes a segment's name in the descriptor store. `set` is 0, unless a reshard has made it. */
-void segments_name(char name[SEGMENT_NAME_BYTES], const char *kind, uint32_t index, uint32_t set);
 /* Creates a segment and a read-only descriptor of it. Returns 0 or a negative errno. */
 int segments_create_pair(const char *name, uint64_t bytes, int *fd, int *fd_ro);
 
@@ -27,7 +24,6 @@ void segments_send_worker(struct slot *worker);
 void segments_send_proxy(struct slot *proxy);
 void segments_send_gossip(struct slot *gossip);
 void segments_send_search(struct slot *search);
-void segments_send_agent(const struct supervisor *sup, struct channel *to); /* escrow.h */
 
 /* The request segment of a proxy generation, or NULL. */
 struct request_generation *segments_requests(struct supervisor *sup, uint32_t slot,
@@ -56,6 +52,10 @@ void segments_drop_requests(struct supervisor *sup, uint32_t slot, struct reques
 
 /* A counter in a shard's page, which its worker may be changing; 0 if it cannot be read. */
 uint64_t segments_read_word(const struct supervisor *sup, uint32_t shard, off_t offset);
+
+/* Exchanges the set with the node's shards, which have no workers, and sets sup->node.shards. Call it
+ * before the node page names the new set. */
+void shard_set_exchange(struct supervisor *sup, struct shard_set *set);
 
 /* Forgets what node_shard_page() has mapped, when a reshard replaces the shards. */
 void segments_unmap_shard_pages(void);

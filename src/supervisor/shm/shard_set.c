@@ -1,6 +1,6 @@
 /* Each set has its own names, so the store can hold two. The node page says which of them the next
  * supervisor takes over; it discards the other. */
-#include "shm/shard_set.h"
+#include "bulkhead/supervisor/shards.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -10,6 +10,7 @@
 
 #include "bulkhead/ipc/doorbell.h"
 #include "bulkhead/ipc/region.h"
+#include "bulkhead/ipc/shardpage.h"
 #include "bulkhead/supervisor/fdstore.h"
 
 #include "shm/segments.h"
@@ -66,8 +67,9 @@ static int create_shard(const struct segments *seg, struct shard_set *set, uint3
 	return MIN(s->bell, 0);
 }
 
-int shard_set_create(struct supervisor *sup, struct shard_set *set, uint32_t count)
+int shard_set_create(const struct node *node, struct shard_set *set, uint32_t count)
 {
+	struct supervisor *sup = supervisor_of(node);
 	int err = 0;
 
 	*set = (struct shard_set){ .number = ++sup->segments.node_map->last_shard_set };
@@ -76,11 +78,11 @@ int shard_set_create(struct supervisor *sup, struct shard_set *set, uint32_t cou
 	return err;
 }
 
-int shard_set_store(const struct supervisor *sup, struct shard_set *set)
+int shard_set_store(const struct node *node, struct shard_set *set)
 {
 	char name[SEGMENT_NAME_BYTES];
 
-	for (; set->stored < set->count * KINDS && !nodepage_is_torn(sup); set->stored++) {
+	for (; set->stored < set->count * KINDS && !nodepage_is_torn(node); set->stored++) {
 		const int err = fdstore_put(segment_name(set, set->stored, name),
 					    segment_fd(set, set->stored), false);
 
@@ -162,4 +164,20 @@ bool shard_set_discard(struct shard_set *set)
 	while (set->count > 0)
 		close_shard(&set->shard[--set->count]);
 	return true;
+}
+
+void shard_set_send(const struct node *node, const struct shard_set *set, struct channel *to)
+{
+	const struct segments *seg = &supervisor_of(node)->segments;
+
+	segments_send(to, SEGMENT_CLOCK, 0, CLOCKPAGE_BYTES, false, seg->clock_ro);
+	for (uint32_t i = 0; i < node->shards; i++)
+		segments_send(to, SEGMENT_SHARDPAGE, i, SHARDPAGE_UNDO_OFFSET, false,
+			      seg->shard[i].page_ro);
+	for (uint32_t i = 0; i < set->count; i++) {
+		const struct shard_segments *s = &set->shard[i].segments;
+
+		segments_send(to, SEGMENT_ARENA, i, seg->arena_bytes, true, s->arena);
+		segments_send(to, SEGMENT_SHARDPAGE, i, seg->page_bytes, true, s->page);
+	}
 }

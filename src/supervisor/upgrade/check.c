@@ -70,7 +70,7 @@ void upgrade_check_finish(struct supervisor *sup)
 		fatal(EX_OSERR, "libev finds no usable backend");
 	require_creatable(&sup->node.settings, "logfile", sup->node.settings.logfile);
 	require_creatable(&sup->node.settings, "pidfile", sup->node.settings.pidfile);
-	spawn_locate(sup);
+	spawn_locate(&sup->node);
 	for (size_t i = 0; i < sizeof(helpers) / sizeof(helpers[0]); i++)
 		programs_require(helpers[i]);
 	probe_role(sup, ROLE_WORKER, on_probed, 0);

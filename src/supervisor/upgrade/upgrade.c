@@ -41,6 +41,11 @@
 #include "bulkhead/ipc/staged_restore.h"
 #include "bulkhead/ipc/shardpage.h"
 #include "bulkhead/ipc/version.h"
+#include "bulkhead/jobs/archiver.h"
+#include "bulkhead/jobs/cluster.h"
+#include "bulkhead/jobs/operations.h"
+#include "bulkhead/jobs/saves.h"
+#include "bulkhead/jobs/wal.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/supervisor/colocation.h"
 #include "bulkhead/supervisor/disk.h"
@@ -50,24 +55,15 @@
 
 #include "admin/admin.h"
 #include "admin/audit_log.h"
-#include "archiver.h"
-#include "cluster/member_file.h"
-#include "cluster/rollback_file.h"
-#include "escrow.h"
-#include "follower.h"
 #include "gossip/gossip.h"
 #include "listeners.h"
-#include "operations/operations.h"
 #include "process/early_exit.h"
 #include "process/handover.h"
 #include "process/probe.h"
 #include "process/roles.h"
 #include "process/shutdown.h"
 #include "process/spawn.h"
-#include "snapshots.h"
 #include "upgrade/check.h"
-#include "wal/logswitch.h"
-#include "wal/restore.h"
 
 #define OPERATOR_NAME "operator"
 #define STALLED "a disk does not respond"
@@ -297,7 +293,7 @@ void upgrade_retry_on_failure(void)
 static void confirm_restore(const struct supervisor *sup)
 {
 	const int err =
-		sup->upgrade.kind == OPERATION_RESTORE ? restore_confirm(sup->node.dir_fd) : 0;
+		sup->node.upgrade.kind == OPERATION_RESTORE ? restore_confirm(sup->node.dir_fd) : 0;
 	char text[256];
 
 	if (err == 0)
@@ -310,23 +306,24 @@ static void confirm_restore(const struct supervisor *sup)
 
 void upgrade_exec(struct supervisor *sup)
 {
-	struct admin_client *client = admin_find(sup->upgrade.client);
+	struct admin_client *client = admin_find(sup->node.upgrade.client);
 	char text[PROGRAM_PATH_MAX + 128];
 
-	if (!sup->upgrade.is_stopping || sup->node.is_now)
+	if (!sup->node.upgrade.is_stopping || sup->node.is_now)
 		return;
-	if (sup->upgrade.kind != OPERATION_UPGRADE)
-		(void)archiver_close(sup);
-	if (!sup->upgrade.keeps_memory)
+	if (sup->node.upgrade.kind != OPERATION_UPGRADE)
+		(void)archiver_close();
+	if (!sup->node.upgrade.keeps_memory)
 		early_exit_finish(); /* recovery needs their memory */
 	if (!each_child(end_auxiliary, sup)) {
 		log_warn("upgrade: cannot list the auxiliary processes; some may keep running");
 		early_exit_finish();
 	}
-	if (escrow_is_all_durable(sup))
+	if (escrow_is_all_durable(&sup->node))
 		nodepage_note_saved(sup);
 	sup->node.clock_page->start.next_catch_up =
-		sup->upgrade.kind == OPERATION_NODE_RESTART || users_wait_holds_logins(&sup->node)
+		sup->node.upgrade.kind == OPERATION_NODE_RESTART ||
+				users_wait_holds_logins(&sup->node)
 			? MESH_SYNCING
 			: gossip_catch_up(&sup->node);
 	for (uint32_t i = 0; i < sup->node.proxies && client; i++)
@@ -350,7 +347,7 @@ void upgrade_exec(struct supervisor *sup)
 
 static bool is_wal_complete(const struct supervisor *sup)
 {
-	bool is_complete = logswitch_has_all(sup);
+	bool is_complete = logswitch_has_all();
 
 	for (uint32_t i = 0; i < sup->node.shards && is_complete; i++) {
 		struct shardpage *page =
@@ -465,31 +462,32 @@ static bool accept_report(struct admin_client *client, const char *report)
 		snprintf(why, sizeof(why), "the memory layout changes");
 	else if (command_numbers_extend(&commands, command_numbers(), why, sizeof(why)))
 		snprintf(why, sizeof(why), "%s",
-			 nodepage_is_torn(sup) ? "the service manager refused a segment" : "");
-	sup->upgrade.keeps_memory = why[0] == '\0';
-	if (!sup->upgrade.keeps_memory && !is_wal_complete(sup)) {
+			 nodepage_is_torn(&sup->node) ? "the service manager refused a segment"
+						      : "");
+	sup->node.upgrade.keeps_memory = why[0] == '\0';
+	if (!sup->node.upgrade.keeps_memory && !is_wal_complete(sup)) {
 		snprintf(why + strlen(why), sizeof(why) - strlen(why),
 			 ", and not all data is on disk");
 		operation_refuse(client, 1, why,
-				 logswitch_has_all(sup)
+				 logswitch_has_all()
 					 ? "Repair the WAL first; see bulkheadctl status.\n"
 					 : steps);
 		return false;
 	}
-	if (!sup->upgrade.keeps_memory && edits_drop_wal(&sup->node)) {
+	if (!sup->node.upgrade.keeps_memory && edits_drop_wal(&sup->node)) {
 		snprintf(why + strlen(why), sizeof(why) - strlen(why),
 			 ", and the configuration turns the WAL off");
 		operation_refuse(client, 1, why,
 				 "Keep appendonly = yes until after the upgrade.\n");
 		return false;
 	}
-	if (sup->upgrade.keeps_memory && !accept_connections(client))
+	if (sup->node.upgrade.keeps_memory && !accept_connections(client))
 		return false;
 	admin_out(client, "%s: version %s, abi %u; programs and configuration are usable\n",
 		  origin.program, v.release, v.abi);
-	if (follower_pid(sup) != 0)
+	if (service_pid(SERVICE_FOLLOWER) != 0)
 		admin_out(client, "this replica needs a full sync with its master afterwards\n");
-	if (!sup->upgrade.keeps_memory)
+	if (!sup->node.upgrade.keeps_memory)
 		admin_out(client, "%s: connections are closed and the data is reloaded from disk\n",
 			  why);
 	return true;
@@ -501,7 +499,7 @@ static void on_checked(struct supervisor *sup, uint64_t client_id, const char *e
 	struct admin_client *client = operation_find_checking(client_id);
 
 	/* The checks store their result, which must not change while the roles stop. */
-	if (!client || sup->upgrade.is_stopping)
+	if (!client || sup->node.upgrade.is_stopping)
 		return;
 	if (error)
 		operation_refuse(client, 1, error, report);
@@ -584,8 +582,8 @@ static void check_successor(struct admin_client *client)
 {
 	struct supervisor *sup = client->sup;
 
-	if (client->operation.kind == OPERATION_RESTORE && restore_obstacle(sup)) {
-		operation_refuse(client, EX_TEMPFAIL, restore_obstacle(sup), "");
+	if (client->operation.kind == OPERATION_RESTORE && restore_obstacle(&sup->node)) {
+		operation_refuse(client, EX_TEMPFAIL, restore_obstacle(&sup->node), "");
 		return;
 	}
 	struct disk_check *check = mem_alloc(sizeof(*check));
@@ -605,9 +603,9 @@ static void check_successor(struct admin_client *client)
 
 static void stop_roles(struct supervisor *sup, enum operation kind, uint64_t client)
 {
-	const bool keeps_memory = kind == OPERATION_UPGRADE && sup->upgrade.keeps_memory;
+	const bool keeps_memory = kind == OPERATION_UPGRADE && sup->node.upgrade.keeps_memory;
 
-	sup->upgrade = (struct upgrade_state){ true, kind, keeps_memory, client };
+	sup->node.upgrade = (struct upgrade_state){ true, kind, keeps_memory, client };
 	for (uint32_t i = 0; i < sup->node.proxies && keeps_memory; i++)
 		handover_ask(&sup->proxy[i], (uint32_t)sup->node.settings.shutdown_deadline_ms);
 	sup->node.hooks->stop(&sup->node);
@@ -634,7 +632,7 @@ static void run_node_restart(struct admin_client *client)
 
 void upgrade_after_stop(struct supervisor *sup)
 {
-	sup->upgrade =
+	sup->node.upgrade =
 		(struct upgrade_state){ .is_stopping = true, .kind = OPERATION_NODE_RESTART };
 }
 
@@ -675,7 +673,7 @@ static bool may_restart_for_rule(struct supervisor *sup)
 {
 	const uint64_t now_ms = clock_mono_ms();
 
-	if (operations_judge(sup, OPERATION_RULE_CHANGE).why || !is_wal_complete(sup))
+	if (operations_judge(&sup->node, OPERATION_RULE_CHANGE).why || !is_wal_complete(sup))
 		return false;
 	if (now_ms < rule_check.permitted_until_ms)
 		return true;
@@ -733,7 +731,8 @@ void upgrade_adopt_local_users(struct supervisor *sup)
 
 void upgrade_tell_workers(struct supervisor *sup)
 {
-	for (uint32_t i = 0; i < sup->node.shards && upgrade_keeps_memory(&sup->upgrade); i++) {
+	for (uint32_t i = 0; i < sup->node.shards && upgrade_keeps_memory(&sup->node.upgrade);
+	     i++) {
 		if (sup->worker[i].policy.state == SLOT_UP)
 			channel_send(&sup->worker[i].channel, CONTROL_UPGRADING, NULL, 0, -1);
 	}
@@ -741,15 +740,16 @@ void upgrade_tell_workers(struct supervisor *sup)
 
 void upgrade_cancel(struct supervisor *sup)
 {
-	if (!sup->upgrade.is_stopping)
+	if (!sup->node.upgrade.is_stopping)
 		return;
 	/* The final save or sync needs workers. The signal stays pending across the exec. */
-	if (sup->is_gossip_gone && (sup->upgrade.keeps_memory || snapshots_save_at_stop(sup))) {
+	if (sup->is_gossip_gone &&
+	    (sup->node.upgrade.keeps_memory || snapshots_save_at_stop(&sup->node))) {
 		mask_sigterm(SIG_BLOCK);
 		raise(SIGTERM);
 		return;
 	}
-	sup->upgrade.is_stopping = false;
+	sup->node.upgrade.is_stopping = false;
 	log_warn("upgrade cancelled: the node is stopping");
 	notify_send("STOPPING=1\nSTATUS=Stopping");
 }

@@ -1,12 +1,23 @@
-/* The state of an upgrade, for the layers below upgrade.c, which alone changes it. */
-#ifndef BULKHEAD_SUPERVISOR_UPGRADE_STATE_H
-#define BULKHEAD_SUPERVISOR_UPGRADE_STATE_H
+/* The operations of operations.def, and the state of the one that replaces the supervisor. */
+#ifndef BULKHEAD_SUPERVISOR_OPERATION_H
+#define BULKHEAD_SUPERVISOR_OPERATION_H
 
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "operations/conflicts.h"
+enum operation {
+#define OPERATION(id, phrase, refused_by, waits_for) OPERATION_##id,
+#include "bulkhead/supervisor/operations.def"
+#undef OPERATION
+	OPERATION__COUNT
+};
 
+/* The set with that one operation. */
+#define OP(id) (UINT32_C(1) << OPERATION_##id)
+
+enum { OPERATION_WAIT_MS_MAX = 600000 };
+
+/* Only upgrade.c changes it. */
 struct upgrade_state {
 	bool is_stopping;    /* the other members count only while this is set */
 	enum operation kind; /* UPGRADE, NODE_RESTART, RESTORE or RULE_CHANGE */

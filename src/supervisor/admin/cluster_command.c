@@ -1,4 +1,4 @@
-#include "cluster/cluster_command.h"
+#include "admin/cluster_command.h"
 
 #include <string.h>
 #include <sysexits.h>

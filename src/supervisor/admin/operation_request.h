@@ -1,21 +1,13 @@
-/* Applies the conflict table to the node, and takes an operator's request through its sequence. */
-#ifndef BULKHEAD_JOBS_OPERATIONS_OPERATIONS_H
-#define BULKHEAD_JOBS_OPERATIONS_OPERATIONS_H
+/* Takes an operator's request through its sequence. */
+#ifndef BULKHEAD_SUPERVISOR_ADMIN_OPERATION_REQUEST_H
+#define BULKHEAD_SUPERVISOR_ADMIN_OPERATION_REQUEST_H
 
 #include <stdbool.h>
 
-#include "operations/conflicts.h"
+#include "bulkhead/supervisor/operation.h"
 
 struct admin_client;
 struct supervisor;
-
-enum { OPERATION_WAIT_MS_MAX = 600000 };
-
-/* Returns the set of running operations. */
-uint32_t operations_running(const struct supervisor *sup);
-
-/* Decides whether `wanted` may begin now. */
-struct conflict operations_judge(const struct supervisor *sup, enum operation wanted);
 
 /* One request. It is a part of its admin client, so it ends if that leaves before `run`. */
 struct operation_request {

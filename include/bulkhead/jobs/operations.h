@@ -1,18 +1,8 @@
-/* The table of operations.def, as pure functions. */
-#ifndef BULKHEAD_JOBS_OPERATIONS_CONFLICTS_H
-#define BULKHEAD_JOBS_OPERATIONS_CONFLICTS_H
+/* Applies the conflict table of operations.def to the node. */
+#ifndef BULKHEAD_JOBS_OPERATIONS_H
+#define BULKHEAD_JOBS_OPERATIONS_H
 
-#include <stdint.h>
-
-enum operation {
-#define OPERATION(id, phrase, refused_by, waits_for) OPERATION_##id,
-#include "operations/operations.def"
-#undef OPERATION
-	OPERATION__COUNT
-};
-
-/* The set with that one operation. */
-#define OP(id) (UINT32_C(1) << OPERATION_##id)
+#include "bulkhead/supervisor/task.h"
 
 struct conflict {
 	enum { CONFLICT_NONE, CONFLICT_WAIT, CONFLICT_REFUSE } verdict;
@@ -23,5 +13,8 @@ struct conflict {
 /* Decides whether `wanted` may begin beside a set of running operations. A refusal takes precedence
  * over a wait. */
 struct conflict conflicts_judge(enum operation wanted, uint32_t running);
+
+/* Decides whether `wanted` may begin now. */
+struct conflict operations_judge(const struct node *node, enum operation wanted);
 
 #endif

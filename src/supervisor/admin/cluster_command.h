@@ -1,8 +1,8 @@
 /* The subcommands of `bulkheadctl cluster` that the gossip process runs (mesh_command()). The
  * supervisor knows none of them: it repeats the words until the answer is final, and prints each
  * answer that differs from the last. */
-#ifndef BULKHEAD_JOBS_CLUSTER_CLUSTER_COMMAND_H
-#define BULKHEAD_JOBS_CLUSTER_CLUSTER_COMMAND_H
+#ifndef BULKHEAD_SUPERVISOR_ADMIN_CLUSTER_COMMAND_H
+#define BULKHEAD_SUPERVISOR_ADMIN_CLUSTER_COMMAND_H
 
 #include "admin/admin.h"
 
