@@ -145,9 +145,10 @@ def test_a_failed_append_is_repaired(make_cluster):
 
 
 def test_appended_changes_survive_an_upgrade(make_cluster):
-    node, path = crowded(make_cluster, appendonly="yes")
+    node, _ = crowded(make_cluster, appendonly="yes")
     call(wire_to(node), *setuser(300))
     before = users_of(node)
     node.ctl("upgrade")
     assert users_of(node) == before
-    lines = path.read_text().splitlines()
+    crash_and_start(node)
+    assert users_of(node) == before
