@@ -46,7 +46,7 @@ const char *users_copy_passwords(struct buf *users, const struct buf *from);
 /* Adds the default user with all permissions, unless it is defined. */
 const char *users_add_default(struct buf *users, const char *requirepass);
 
-/* Changes that leave `users` as they are, and are collected in a patch (users_text.h). All other
+/* Changes that leave `users` as they are, and are collected in a patch (users_text.c). All other
  * members begin as zero. The caller frees the patch. */
 struct users_edit {
 	const struct buf *users;
@@ -90,7 +90,7 @@ struct users_change users_change(const struct settings *s, const char *words, si
 
 /* ---- users_text.c ---- */
 
-/* Lines in the text of users (users.h), and patches to it. A patch is such a text too: it has the
+/* Lines in the text of users (users.c), and patches to it. A patch is such a text too: it has the
  * new line of each user that changes, with USERS_DELETED as the rules of one that is removed. */
 
 /* Offsets of a user's line. Without such a user, all are the place where the line belongs. */
@@ -123,7 +123,7 @@ void users_text_put_deletion(struct buf *patch, const struct arg *name);
 
 /* ---- users_save.c ---- */
 
-/* The users (users.h) as CONFIG REWRITE and ACL SAVE write them. `s` has the settings in effect,
+/* The users (users.c) as CONFIG REWRITE and ACL SAVE write them. `s` has the settings in effect,
  * and `configured` is the requirepass that a start would find. No I/O. */
 
 /* Appends the lines of all users, which replace those in `old`. */
@@ -137,7 +137,7 @@ void users_save_default(const struct settings *s, const char *configured, const 
 /* ---- password.c ---- */
 
 /* How requirepass relates to a default user that the files define (ADR 110). `users` is the text of
- * users.h, and `lines` the text of a file. No I/O. */
+ * users.c, and `lines` the text of a file. No I/O. */
 
 #define PASSWORD_RECORD_NAME "bulkhead.password" /* in the data directory */
 
