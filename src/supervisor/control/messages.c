@@ -66,16 +66,6 @@ static void on_definitions(struct slot *gossip, const struct control_message *ms
 	}
 }
 
-struct permission {
-	message_fn handle;
-	size_t len_min;
-	bool by_proxy, by_worker;
-	bool before_go;
-	/* Instead of `handle`, for a handler outside this folder. */
-	void (*take)(const struct node *node, const struct role_status *from,
-		     const struct control_message *msg);
-};
-
 static void on_hello(struct slot *slot, const struct control_message *msg)
 {
 	/* A dead process must not be given anything: it has not touched its arena yet. */
@@ -201,115 +191,75 @@ static void on_hotkeys_report(struct slot *proxy, const struct control_message *
 	hotkeys_take_report(proxy->index, (const void *)msg->payload);
 }
 
-static const struct permission permissions[CONTROL__COUNT] = {
-	[CONTROL_HELLO] = { .handle = on_hello,
-			    .len_min = sizeof(struct control_hello),
-			    .by_proxy = true,
-			    .by_worker = true,
-			    .before_go = true },
-	[CONTROL_READY] = { .handle = on_ready,
-			    .len_min = sizeof(struct control_ready),
-			    .by_proxy = true,
-			    .by_worker = true },
-	[CONTROL_CONFIG_ACK] = { .handle = on_config_ack,
-				 .len_min = sizeof(struct control_config_ack),
-				 .by_proxy = true,
-				 .by_worker = true },
-	[CONTROL_PROXY_DEAD_ACK] = { .handle = on_proxy_dead_ack,
-				     .len_min = sizeof(struct control_proxy_dead),
-				     .by_worker = true },
-	[CONTROL_RING_DRAINED] = { .handle = on_ring_drained,
-				   .len_min = sizeof(struct control_proxy_dead),
-				   .by_worker = true },
-	[CONTROL_SETTINGS_SET] = { .handle = on_settings_set,
-				   .len_min = sizeof(struct control_request),
-				   .by_proxy = true },
-	[CONTROL_SETTINGS_REWRITE] = { .handle = on_settings_rewrite,
-				       .len_min = sizeof(struct control_request),
-				       .by_proxy = true },
-	[CONTROL_USERS] = { .handle = on_users,
-			    .len_min = sizeof(struct control_request),
-			    .by_proxy = true },
-	[CONTROL_SHUTDOWN] = { .handle = on_shutdown,
-			       .len_min = sizeof(struct control_request),
-			       .by_proxy = true },
-	[CONTROL_RELAY] = { .handle = on_relay,
-			    .len_min = sizeof(struct control_relay),
-			    .by_proxy = true },
-	[CONTROL_LINK_VIOLATION] = { .handle = on_link_violation,
-				     .len_min = sizeof(struct control_proxy_dead),
-				     .by_proxy = true,
-				     .by_worker = true },
-	[CONTROL_LOG_ASK] = { .take = logfiles_asked,
-			      .len_min = sizeof(struct control_log),
-			      .by_worker = true },
-	[CONTROL_EXPORT] = { .take = exports_asked,
-			     .len_min = sizeof(struct control_export),
-			     .by_proxy = true },
-	[CONTROL_SNAPSHOT_STATE] = { .take = snapshots_reported,
-				     .len_min = sizeof(struct control_snapshot),
-				     .by_worker = true },
-	[CONTROL_RESHARD] = { .take = reshard_on_echo,
-			      .len_min = sizeof(struct control_reshard),
-			      .by_proxy = true },
-	[CONTROL_CONNECTION] = { .handle = handover_on_connection, .by_proxy = true },
-	[CONTROL_HANDED_OVER] = { .handle = handover_on_done,
-				  .len_min = sizeof(struct control_takeover),
-				  .by_proxy = true },
-	[CONTROL_TRANSFER] = { .take = balancer_on_transfer,
-			       .len_min = sizeof(struct control_transfer),
-			       .by_proxy = true },
-	[CONTROL_MIGRATE] = { .take = migrators_asked,
-			      .len_min = sizeof(struct control_request),
-			      .by_proxy = true },
-	[CONTROL_MEMBERS] = { .take = member_file_take, .len_min = sizeof(uint64_t) },
-	[CONTROL_DEFINITIONS] = { .handle = on_definitions, .len_min = 1 },
-	[CONTROL_UNSENT] = { .take = unsent_files_take, .len_min = sizeof(struct control_unsent) },
-	[CONTROL_PEER_ADMIN] = { .handle = member_requests_take, .len_min = sizeof(uint32_t) },
-	[CONTROL_IMPORT_LEASE] = { .take = import_lease_take_request,
-				   .len_min = sizeof(struct control_request) +
-					      sizeof(struct import_lease_request),
-				   .by_proxy = true },
-	[CONTROL_SEARCH_WANTED] = { .handle = on_search_wanted, .by_proxy = true },
-	[CONTROL_SEARCH_SAVE] = { .handle = saved_indexes_on_done, .len_min = 1 },
-	[CONTROL_AUDIT] = { .handle = audit_log_take,
-			    .len_min = sizeof(struct audit_event),
-			    .by_proxy = true,
-			    .by_worker = true },
-	[CONTROL_CULPRITS] = { .handle = quarantine_take_culprits },
-	[CONTROL_COLOCATE] = { .handle = on_colocate },
-	[CONTROL_CLUSTER] = { .handle = cluster_command_take,
-			      .len_min = sizeof(struct control_cluster) },
-	[CONTROL_KEY_SAMPLES] = { .handle = on_key_samples,
-				  .len_min = sizeof(struct key_samples),
-				  .by_proxy = true },
-	[CONTROL_HOTKEYS_REPORT] = { .handle = on_hotkeys_report,
-				     .len_min = sizeof(struct hotkeys_report),
-				     .by_proxy = true },
+enum {
+	PROXY = 1 << ROLE_PROXY,
+	WORKER = 1 << ROLE_WORKER,
+	GOSSIP = 1 << ROLE_GOSSIP,
+	SEARCH = 1 << ROLE_SEARCH,
+	ANY = PROXY | WORKER | GOSSIP | SEARCH,
 };
 
-static bool is_of_role(enum role role, const struct permission *p)
-{
-	if (role == ROLE_SEARCH)
-		return p->handle == on_hello || p->handle == on_ready ||
-		       p->handle == on_config_ack || p->handle == saved_indexes_on_done;
-	if (role == ROLE_GOSSIP)
-		return p->handle == on_hello || p->handle == on_ready ||
-		       p->handle == on_config_ack || p->take == member_file_take ||
-		       p->handle == cluster_command_take || p->handle == on_colocate ||
-		       p->handle == on_definitions || p->handle == member_requests_take ||
-		       p->take == unsent_files_take || p->handle == quarantine_take_culprits ||
-		       p->take == reshard_on_echo;
-	return role == ROLE_PROXY ? p->by_proxy : p->by_worker;
-}
+static const struct permission {
+	unsigned senders;
+	size_t len_min;
+	message_fn handle;
+	/* Instead of `handle`, for a handler outside this folder. */
+	void (*take)(const struct node *node, const struct role_status *from,
+		     const struct control_message *msg);
+} permissions[CONTROL__COUNT] = {
+	[CONTROL_HELLO] = { ANY, sizeof(struct control_hello), .handle = on_hello },
+	[CONTROL_READY] = { ANY, sizeof(struct control_ready), .handle = on_ready },
+	[CONTROL_CONFIG_ACK] = { ANY, sizeof(struct control_config_ack), .handle = on_config_ack },
+	[CONTROL_PROXY_DEAD_ACK] = { WORKER, sizeof(struct control_proxy_dead),
+				     .handle = on_proxy_dead_ack },
+	[CONTROL_RING_DRAINED] = { WORKER, sizeof(struct control_proxy_dead),
+				   .handle = on_ring_drained },
+	[CONTROL_SETTINGS_SET] = { PROXY, sizeof(struct control_request),
+				   .handle = on_settings_set },
+	[CONTROL_SETTINGS_REWRITE] = { PROXY, sizeof(struct control_request),
+				       .handle = on_settings_rewrite },
+	[CONTROL_USERS] = { PROXY, sizeof(struct control_request), .handle = on_users },
+	[CONTROL_SHUTDOWN] = { PROXY, sizeof(struct control_request), .handle = on_shutdown },
+	[CONTROL_RELAY] = { PROXY, sizeof(struct control_relay), .handle = on_relay },
+	[CONTROL_LINK_VIOLATION] = { PROXY | WORKER, sizeof(struct control_proxy_dead),
+				     .handle = on_link_violation },
+	[CONTROL_LOG_ASK] = { WORKER, sizeof(struct control_log), .take = logfiles_asked },
+	[CONTROL_EXPORT] = { PROXY, sizeof(struct control_export), .take = exports_asked },
+	[CONTROL_SNAPSHOT_STATE] = { WORKER, sizeof(struct control_snapshot),
+				     .take = snapshots_reported },
+	[CONTROL_RESHARD] = { PROXY | GOSSIP, sizeof(struct control_reshard),
+			      .take = reshard_on_echo },
+	[CONTROL_CONNECTION] = { PROXY, 0, .handle = handover_on_connection },
+	[CONTROL_HANDED_OVER] = { PROXY, sizeof(struct control_takeover),
+				  .handle = handover_on_done },
+	[CONTROL_TRANSFER] = { PROXY, sizeof(struct control_transfer),
+			       .take = balancer_on_transfer },
+	[CONTROL_MIGRATE] = { PROXY, sizeof(struct control_request), .take = migrators_asked },
+	[CONTROL_MEMBERS] = { GOSSIP, sizeof(uint64_t), .take = member_file_take },
+	[CONTROL_DEFINITIONS] = { GOSSIP, 1, .handle = on_definitions },
+	[CONTROL_UNSENT] = { GOSSIP, sizeof(struct control_unsent), .take = unsent_files_take },
+	[CONTROL_PEER_ADMIN] = { GOSSIP, sizeof(uint32_t), .handle = member_requests_take },
+	[CONTROL_IMPORT_LEASE] = { PROXY,
+				   sizeof(struct control_request) +
+					   sizeof(struct import_lease_request),
+				   .take = import_lease_take_request },
+	[CONTROL_SEARCH_WANTED] = { PROXY, 0, .handle = on_search_wanted },
+	[CONTROL_SEARCH_SAVE] = { SEARCH, 1, .handle = saved_indexes_on_done },
+	[CONTROL_AUDIT] = { PROXY | WORKER, sizeof(struct audit_event), .handle = audit_log_take },
+	[CONTROL_CULPRITS] = { GOSSIP, 0, .handle = quarantine_take_culprits },
+	[CONTROL_COLOCATE] = { GOSSIP, 0, .handle = on_colocate },
+	[CONTROL_CLUSTER] = { GOSSIP, sizeof(struct control_cluster),
+			      .handle = cluster_command_take },
+	[CONTROL_KEY_SAMPLES] = { PROXY, sizeof(struct key_samples), .handle = on_key_samples },
+	[CONTROL_HOTKEYS_REPORT] = { PROXY, sizeof(struct hotkeys_report),
+				     .handle = on_hotkeys_report },
+};
 
-static bool is_permitted(const struct slot *slot, const struct permission *p)
+static bool is_permitted(const struct slot *slot, enum control_type type)
 {
-	if ((!p->handle && !p->take) || !is_of_role(slot->role, p))
+	if (!(permissions[type].senders & 1u << slot->role))
 		return false;
-	if (p->before_go)
-		return slot->policy.state == SLOT_STARTING;
-	return slot->is_granted;
+	return type == CONTROL_HELLO ? slot->policy.state == SLOT_STARTING : slot->is_granted;
 }
 
 static void handle(struct slot *slot, const struct control_message *msg)
@@ -328,7 +278,7 @@ static void handle(struct slot *slot, const struct control_message *msg)
 	/* What a process says while it is being stopped for a fault is not asked for any more. */
 	if (slot->policy.state == SLOT_STOPPING)
 		return;
-	if (!is_permitted(slot, p) || !control_payload(msg, p->len_min)) {
+	if (!is_permitted(slot, msg->head.type) || !control_payload(msg, p->len_min)) {
 		log_error("%s sent unexpected control message %u", slot_label(slot),
 			  msg->head.type);
 		slot_violation(slot, "it sent an unexpected control message");
