@@ -29,8 +29,6 @@
 #include "bulkhead/supervisor/superseded.h"
 #include "bulkhead/supervisor/ulimits.h"
 
-#include "gossip/gossip.h"
-
 enum {
 	QUEUE_MAX = 64, /* changes of one proxy, or reloads, that wait for their turn */
 	ACK_DEADLINE_MS = 5000,
@@ -253,7 +251,7 @@ static void commit(void)
 	if (!is_of_users())
 		secret_files_check(node);
 	certificates_commit(node);
-	gossip_reconcile(supervisor_of(node));
+	gossip_reconcile(node);
 	logswitch_turn(node);
 	finish_when_recorded();
 }

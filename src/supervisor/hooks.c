@@ -57,12 +57,12 @@ static void set_exit_code(const struct node *node, int code)
 
 static void measure_memory(const struct node *node)
 {
-	memory_measure(supervisor_of(node));
+	memory_measure(node);
 }
 
 static void retry_handshakes(const struct node *node)
 {
-	handshake_retry(supervisor_of(node));
+	handshake_retry(node);
 }
 
 static void resume_settings(const struct node *node)

@@ -5,7 +5,7 @@ noinst_LIBRARIES += src/supervisor/libsupervisor.a
 SUPERVISOR_LIBS = src/supervisor/libsupervisor.a src/info/libinfo.a src/feed/libfeed.a src/metrics/libmetrics.a \
 	src/log/liblog.a src/mesh/libmesh.a $(COMMAND_LIBS) $(EV_LIBS)
 SUPERVISOR_CPPFLAGS = $(AM_CPPFLAGS) -iquote $(top_srcdir)/src/supervisor \
-	-iquote $(top_srcdir)/src/config -iquote $(top_srcdir)/src/jobs -iquote $(top_srcdir)/src/report
+	-iquote $(top_srcdir)/src/jobs -iquote $(top_srcdir)/src/report
 src_supervisor_libsupervisor_a_SOURCES = \
 	include/bulkhead/supervisor/admin.h \
 	include/bulkhead/supervisor/cgroup.h \
@@ -63,7 +63,6 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/disk/disk.c \
 	src/supervisor/disk/state_file.c \
 	src/supervisor/gossip/gossip.c \
-	src/supervisor/gossip/gossip.h \
 	src/supervisor/hooks.c \
 	src/supervisor/hooks.h \
 	src/supervisor/listeners.c \

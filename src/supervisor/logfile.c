@@ -29,9 +29,9 @@ void logfile_set_format(bool is_json)
 		unsetenv(LOG_JSON_ENVIRONMENT);
 }
 
-void logfile_open(const struct supervisor *sup)
+void logfile_open(const struct node *node)
 {
-	const char *path = sup->node.settings.logfile;
+	const char *path = node->settings.logfile;
 	int result;
 
 	if (path[0] == '\0') {
@@ -47,7 +47,7 @@ void logfile_open(const struct supervisor *sup)
 
 static struct {
 	struct disk_job job;
-	struct supervisor *sup;
+	const struct node *node;
 	char path[sizeof(((struct settings *)NULL)->logfile)];
 	bool is_busy, is_failing;
 } check;
@@ -60,7 +60,7 @@ static int reopen(struct disk_job *job)
 
 static void on_checked(struct disk_job *job, int result)
 {
-	struct slot *slot;
+	struct role_status process;
 
 	(void)job;
 	check.is_busy = false;
@@ -70,22 +70,22 @@ static void on_checked(struct disk_job *job, int result)
 	check.is_failing = result < 0;
 	if (result <= 0)
 		return;
-	slots_each(slot, i, check.sup)
-		channel_send(&slot->channel, CONTROL_STDERR, "", 0, STDERR_FILENO);
+	roles_each(process, i, check.node) role_send(check.node, process.role, process.index,
+						     CONTROL_STDERR, "", 0, STDERR_FILENO);
 	for (enum service_id id = SERVICE_HTTP; id <= SERVICE_OTLP; id++)
 		service_restart(id, true); /* they inherit the new file */
 	log_info("reopened the log file %s", check.path);
 }
 
-void logfile_tick(struct supervisor *sup)
+void logfile_tick(const struct node *node)
 {
-	if (sup->node.settings.logfile[0] == '\0' || check.is_busy)
+	if (node->settings.logfile[0] == '\0' || check.is_busy)
 		return;
 	check.job = (struct disk_job){ .what = "reopening the log file",
 				       .run = reopen,
 				       .done = on_checked };
-	check.sup = sup;
+	check.node = node;
 	check.is_busy = true;
-	memcpy(check.path, sup->node.settings.logfile, sizeof(check.path));
+	memcpy(check.path, node->settings.logfile, sizeof(check.path));
 	disk_submit(DISK_LOGFILE, &check.job);
 }

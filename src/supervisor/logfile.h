@@ -2,13 +2,13 @@
 #ifndef BULKHEAD_SUPERVISOR_LOGFILE_H
 #define BULKHEAD_SUPERVISOR_LOGFILE_H
 
-#include "supervisor.h"
+#include "bulkhead/supervisor/roles.h"
 
 /* At start, in the data directory. Fatal if the file cannot be opened. */
-void logfile_open(const struct supervisor *sup);
+void logfile_open(const struct node *node);
 
 /* With each tick: if the file was renamed or removed, opens a new one and sends it to the roles. */
-void logfile_tick(struct supervisor *sup);
+void logfile_tick(const struct node *node);
 
 /* For the lines before the settings are known: goes by the environment alone. */
 void logfile_guess_format(void);

@@ -187,7 +187,7 @@ static void create_node(struct supervisor *sup)
 	upgrade_adopt_children(sup);
 	spawn_locate(&sup->node);
 	datadir_open(sup);
-	logfile_open(sup);
+	logfile_open(&sup->node);
 	audit_log_open(sup);
 	overrides_restore(&sup->node);
 	if (sup->node.settings.appendonly && !nodepage_is_kept())

@@ -19,7 +19,6 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/config/changes.h"
-#include "bulkhead/config/members.h"
 #include "bulkhead/jobs/archiver.h"
 #include "bulkhead/jobs/cluster.h"
 #include "bulkhead/jobs/imports.h"
@@ -30,7 +29,6 @@
 #include "bulkhead/base/proctitle.h"
 #include "bulkhead/ipc/admin.h"
 #include "bulkhead/report/report.h"
-#include "bulkhead/supervisor/cgroup.h"
 #include "bulkhead/supervisor/disk.h"
 #include "bulkhead/supervisor/notify.h"
 #include "bulkhead/supervisor/service.h"
@@ -39,20 +37,13 @@
 #include "admin/admin.h"
 #include "admin/audit_log.h"
 #include "admin/cluster_command.h"
-#include "control/handshake.h"
-#include "crossshard/publication.h"
-#include "crossshard/tickets.h"
 #include "databases.h"
-#include "gossip/gossip.h"
 #include "listeners.h"
-#include "logfile.h"
-#include "process/heartbeat.h"
 #include "process/roles.h"
 #include "process/shard_loss.h"
 #include "process/shutdown.h"
 #include "search/saved.h"
 #include "search/search.h"
-#include "shm/clock.h"
 #include "shm/memory.h"
 #include "upgrade/upgrade.h"
 
@@ -162,7 +153,7 @@ void node_stop(struct supervisor *sup)
 	}
 	sup->node.is_stopping = true;
 	follower_file_tick(&sup->node);
-	operations_review(sup);
+	operations_review(&sup->node);
 	log_info("stopping: the proxies finish their requests first");
 	if (s->appendonly && !logswitch_has_all() && !upgrade_is_stopping(&sup->node.upgrade))
 		log_warn("stopping before the first checkpoint is complete: the data is in "
@@ -235,7 +226,7 @@ static void become_ready(struct supervisor *sup)
 	char text[1024];
 
 	sup->node.was_ready = true;
-	memory_measure(sup); /* the last one may be older than the processes */
+	memory_measure(&sup->node); /* the last one may be older than the processes */
 	sup->node.clock_page->start.ready_mono_ms = clock_mono_ms();
 	escrow_discharge(&sup->node);
 	if (up == all)
@@ -375,46 +366,26 @@ static void ask_for_patience(struct supervisor *sup)
 /* ---- the loop
  * ----------------------------------------------------------------------------------- */
 
+void node_tick(const struct node *node)
+{
+	struct supervisor *sup = supervisor_of(node);
+
+	if (node->is_stopping && !sup->are_proxies_stopping)
+		continue_stop(sup);
+	notify_ready(sup);
+	ask_for_patience(sup);
+}
+
 static void on_tick(struct ev_loop *loop, ev_timer *w, int events)
 {
 	struct supervisor *sup = w->data;
-	uint64_t now_ms = clock_mono_ms();
-	uint32_t elapsed_ms = (uint32_t)(now_ms - sup->last_tick_ms);
+	const uint64_t now_ms = clock_mono_ms();
 
 	(void)loop;
 	(void)events;
+	sup->node.tick_ms = (uint32_t)(now_ms - sup->last_tick_ms);
 	sup->last_tick_ms = now_ms;
-	sup->node.tick_ms = elapsed_ms;
-	roles_assert_slots(sup);
-	clock_log_step();
-	if (cgroup_tick())
-		settings_sync_follow_machine();
-	memory_measure(sup);
-	heartbeat_tick(sup, elapsed_ms);
-	publication_tick(sup, elapsed_ms);
-	tickets_tick(sup);
-	handshake_retry(sup);
-	gossip_reconcile(sup);
-	search_reconcile(sup);
-	disk_tick(elapsed_ms < 2 * TICK_MS ? elapsed_ms : 2 * TICK_MS);
-	audit_log_flush();
-	cluster_command_tick(sup);
-	settings_sync_tick(&sup->node);
-	if (sup->node.has_gossip) {
-		if (users_default_needs_restart(&sup->node))
-			upgrade_adopt_local_users(sup);
-		profile_tick(&sup->node);
-	}
-	if (sup->node.is_stopping && !sup->are_proxies_stopping)
-		continue_stop(sup);
 	tasks_tick(&sup->node);
-	logfile_tick(sup);
-	shutdown_tick(sup);
-	operations_review(sup);
-	notify_ready(sup);
-	notify_retry();
-	ask_for_patience(sup);
-	status_draw_progress(&sup->node);
 }
 
 /* The supervisor lives and turns its loop; what a stuck role needs is its business, not
@@ -508,7 +479,7 @@ int node_run(struct supervisor *sup)
 	start_timers(sup);
 	memory_probe_pages(sup);
 	search_reserve_memory(sup);
-	memory_measure(sup);
+	memory_measure(&sup->node);
 	log_queue_start();
 	disk_start(sup->node.loop);
 	roles_start(sup);

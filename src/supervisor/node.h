@@ -13,6 +13,9 @@ void node_stop(struct supervisor *sup);
 /* A slot's state may have changed. */
 void node_slot_changed(struct slot *slot);
 
+/* Continues a stop that waits for other nodes, and keeps systemd informed. */
+void node_tick(const struct node *node);
+
 /* See struct node_hooks. */
 void node_helper_ended(const struct node *node);
 void node_loaded(const struct node *node);

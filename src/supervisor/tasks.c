@@ -10,29 +10,75 @@
 #include "bulkhead/jobs/saves.h"
 #include "bulkhead/jobs/wal.h"
 #include "bulkhead/report/report.h"
+#include "bulkhead/supervisor/cgroup.h"
+#include "bulkhead/supervisor/disk.h"
+#include "bulkhead/supervisor/notify.h"
 #include "bulkhead/supervisor/state_file.h"
 
 #include "admin/audit_log.h"
+#include "admin/cluster_command.h"
+#include "admin/operation_request.h"
+#include "control/handshake.h"
+#include "crossshard/publication.h"
+#include "crossshard/tickets.h"
+#include "logfile.h"
+#include "node.h"
 #include "process/crashes.h"
+#include "process/heartbeat.h"
+#include "process/roles.h"
+#include "process/shutdown.h"
 #include "search/search.h"
+#include "shm/clock.h"
+#include "shm/memory.h"
 #include "upgrade/upgrade.h"
 
+static void follow_cgroup(const struct node *node)
+{
+	(void)node;
+	if (cgroup_tick())
+		settings_sync_follow_machine();
+}
+
 const struct task task_rows[] = {
+	/* Measurements come first, so that the other tasks see fresh ones. */
+	{ .tick = roles_assert_slots },
+	{ .tick = clock_log_step },
+	{ .tick = follow_cgroup },
+	{ .tick = memory_measure },
+	{ .tick = heartbeat_tick },
+	{ .tick = watch_tick, .check_health = watch_check_health },
+	{ .tick = colocate_hint_tick },
+
+	/* The roles. */
+	{ .tick = publication_tick },
+	{ .tick = tickets_tick },
+	{ .tick = handshake_retry },
+	{ .tick = gossip_reconcile },
+	{ .tick = search_reconcile, .check_health = search_check_health },
+	{ .check_health = crashes_check_health },
+	{ .check_health = upgrade_check_health },
+
+	/* Files. */
+	{ .tick = disk_tick },
+	{ .tick = audit_log_flush, .check_health = audit_log_check_health },
+	{ .tick = state_files_retry },
+	{ .tick = logfile_tick },
+
+	/* Settings and users. */
 	{ .open = overrides_save, .check_health = overrides_check_health },
 	{ .open = secret_files_check,
 	  .tick = secret_files_tick,
 	  .check_health = secret_files_check_health },
+	{ .tick = settings_sync_tick, .check_health = users_wait_check_health },
 	{ .check_health = dropped_edits_check_health },
-	{ .check_health = users_wait_check_health },
-	{ .tick = watch_tick, .check_health = watch_check_health },
-	{ .tick = colocate_hint_tick },
+	{ .tick = upgrade_adopt_local_users, .needs_gossip = true },
+	{ .tick = profile_tick, .needs_gossip = true },
+
+	/* Jobs. */
+	{ .tick = cluster_command_tick },
 	{ .tick = restore_watch_tick,
 	  .check_health = restore_watch_check_health,
 	  .needs_gossip = true },
-	{ .check_health = crashes_check_health },
-	{ .check_health = upgrade_check_health },
-	{ .check_health = audit_log_check_health },
-	{ .check_health = search_check_health },
 	{ .tick = balancer_tick },
 	{ .open = unsent_files_open,
 	  .tick = unsent_files_tick,
@@ -52,6 +98,12 @@ const struct task task_rows[] = {
 	{ .open = archiver_open, .tick = archiver_tick, .check_health = archiver_check_health },
 	{ .check_health = relay_check_health },
 	{ .open = services_open, .tick = services_tick, .on_exit = services_exit },
-	{ .tick = state_files_retry },
+
+	/* These act on what all the others have done. */
+	{ .tick = shutdown_tick },
+	{ .tick = operations_review },
+	{ .tick = node_tick },
+	{ .tick = notify_retry },
+	{ .tick = status_draw_progress },
 };
 const size_t task_count = sizeof(task_rows) / sizeof(task_rows[0]);

@@ -9,6 +9,7 @@
 #include <stdint.h>
 
 #include "bulkhead/base/list.h"
+#include "bulkhead/supervisor/node.h"
 
 /* Each queue runs its jobs one at a time, in order. Files that may be on different disks, or that
  * must not wait for each other's syncs, have different queues. */
@@ -71,7 +72,7 @@ void disk_release(enum disk_queue queue, int fd);
 void disk_remove(int dir_fd, const char *name);
 
 /* Advances the timeouts, and logs the beginning of a stall. With each tick. */
-void disk_tick(uint32_t elapsed_ms);
+void disk_tick(const struct node *node);
 
 /* Returns `what` of a stalled job and sets *ret_ms to its running time, or returns NULL. */
 const char *disk_stall(uint64_t *ret_ms);

@@ -5,6 +5,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+struct node;
+
 /* Reads and removes NOTIFY_SOCKET, WATCHDOG_USEC and WATCHDOG_PID, so that no role can speak for
  * the service. Without NOTIFY_SOCKET all calls below do nothing. Once, at start. */
 void notify_open(void);
@@ -15,7 +17,7 @@ void notify_send(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
 
 /* Resends a READY=1 that found the manager's queue full: without it, the start or the reload would
  * time out. Once per tick. */
-void notify_retry(void);
+void notify_retry(const struct node *node);
 
 /* True if there is a manager to talk to. */
 bool notify_is_on(void);

@@ -98,6 +98,10 @@ void roles_broadcast(const struct node *node, enum role role, enum control_type 
 /* Logs why the process cannot go on, and kills it. The restart policy decides what follows. */
 void role_fail(const struct node *node, enum role role, uint32_t index, const char *why);
 
+/* Connects gossip to the workers and the dialer, where that is due. What fails is retried by the
+ * next call. */
+void gossip_reconcile(const struct node *node);
+
 /* Returns true for the roles that plain commands need. The start of the node and changes of its
  * settings wait only for them, and only their state passes to the next supervisor. */
 static inline bool role_is_essential(enum role role)

@@ -222,8 +222,9 @@ static void take_waiting(void)
 	buf_free(&audit.waiting);
 }
 
-void audit_log_flush(void)
+void audit_log_flush(const struct node *node)
 {
+	(void)node;
 	if (audit_log_writer() != 0 ||
 	    (audit.error != 0 && clock_mono_ms() - audit.begun_ms < RETRY_MS))
 		return;

@@ -14,7 +14,7 @@ void audit_log_open(const struct supervisor *sup);
 void audit_log_take(struct slot *sender, const struct control_message *msg);
 
 /* With each tick: writes what has waited. */
-void audit_log_flush(void);
+void audit_log_flush(const struct node *node);
 
 /* Writes the rest, before the process exits or executes its successor. May leave child processes
  * behind, which must not be killed. */

@@ -62,8 +62,9 @@ static bool is_waiting(const struct admin_client *client)
 	return client && client->cluster_command && !client->is_ended && !client->is_gone;
 }
 
-void cluster_command_tick(struct supervisor *sup)
+void cluster_command_tick(const struct node *node)
 {
+	struct supervisor *sup = supervisor_of(node);
 	list_each (it, &sup->admin->clients) {
 		struct admin_client *client = list_container(it, struct admin_client, link);
 

@@ -10,7 +10,7 @@
 void cluster_command_start(struct admin_client *client, uint32_t words, const char *const *word);
 
 /* Asks again for all clients that wait. */
-void cluster_command_tick(struct supervisor *sup);
+void cluster_command_tick(const struct node *node);
 
 /* CONTROL_CLUSTER. */
 void cluster_command_take(struct slot *gossip, const struct control_message *msg);

@@ -106,8 +106,9 @@ void operation_passed(struct admin_client *client)
 	}
 }
 
-void operations_review(struct supervisor *sup)
+void operations_review(const struct node *node)
 {
+	struct supervisor *sup = supervisor_of(node);
 	refuse_rivals(sup);
 	list_each (it, &sup->admin->clients) {
 		struct admin_client *client = list_container(it, struct admin_client, link);

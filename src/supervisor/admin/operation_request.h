@@ -7,6 +7,7 @@
 #include "bulkhead/supervisor/operation.h"
 
 struct admin_client;
+struct node;
 struct supervisor;
 
 /* One request. It is a part of its admin client, so it ends if that leaves before `run`. */
@@ -39,6 +40,6 @@ void operation_passed(struct admin_client *client);
 void operation_refuse(struct admin_client *client, int code, const char *why, const char *details);
 
 /* With each tick: continues or refuses the requests that have not run yet. */
-void operations_review(struct supervisor *sup);
+void operations_review(const struct node *node);
 
 #endif

@@ -23,7 +23,6 @@
 #include "bulkhead/jobs/wal.h"
 
 #include "crossshard/proxydeath.h"
-#include "gossip/gossip.h"
 #include "process/crashes.h"
 #include "process/handover.h"
 #include "process/restart.h"
@@ -215,8 +214,10 @@ void handshake_greet(struct slot *slot)
 		try_grant_proxy(slot);
 }
 
-void handshake_retry(struct supervisor *sup)
+void handshake_retry(const struct node *node)
 {
+	struct supervisor *sup = supervisor_of(node);
+
 	for (uint32_t i = 0; i < sup->node.proxies; i++) {
 		struct slot *slot = &sup->proxy[i];
 
@@ -256,8 +257,8 @@ void handshake_ready(struct slot *slot, const struct control_ready *ready)
 	slot_event(slot, SLOT_READY);
 	if (slot->role == ROLE_PROXY)
 		balancer_greet(&slot->sup->node, slot->index);
-	gossip_reconcile(slot->sup);
-	search_reconcile(slot->sup);
+	gossip_reconcile(&slot->sup->node);
+	search_reconcile(&slot->sup->node);
 	restart_observe(slot, RESTART_READY);
 	logswitch_turn(&slot->sup->node);
 }

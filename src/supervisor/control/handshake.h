@@ -13,7 +13,7 @@ void handshake_greet(struct slot *slot);
 
 /* Looks again at proxies whose GO waits for workers; call when an acknowledgement or a drained
  * ring came in or a worker died. */
-void handshake_retry(struct supervisor *sup);
+void handshake_retry(const struct node *node);
 
 /* READY: the slot is up. */
 void handshake_ready(struct slot *slot, const struct control_ready *ready);

@@ -89,10 +89,11 @@ static void check(struct slot *proxy, uint32_t elapsed_ms)
 }
 
 /* Only proxies that are ready: before that the page is still as the dead generation left it. */
-void publication_tick(struct supervisor *sup, uint32_t elapsed_ms)
+void publication_tick(const struct node *node)
 {
-	if (elapsed_ms > 2 * TICK_MS)
-		elapsed_ms = 0;
+	struct supervisor *sup = supervisor_of(node);
+	const uint32_t elapsed_ms = node->tick_ms > 2 * TICK_MS ? 0 : node->tick_ms;
+
 	for (uint32_t i = 0; i < sup->node.proxies; i++) {
 		if (sup->proxy[i].ready_ns != 0)
 			check(&sup->proxy[i], elapsed_ms);

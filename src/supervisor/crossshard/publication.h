@@ -10,7 +10,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-struct supervisor;
+struct node;
 
 /* What one look at a proxy found. */
 struct publication_look {
@@ -47,6 +47,6 @@ bool publication_is_halted(char state);
 
 /* Looks at all proxies and kills those that hold the others up. `elapsed_ms` since the last call;
  * reads /proc only for a proxy that is found in a publication twice. */
-void publication_tick(struct supervisor *sup, uint32_t elapsed_ms);
+void publication_tick(const struct node *node);
 
 #endif

@@ -63,8 +63,10 @@ void tickets_open(struct supervisor *sup)
 		tickets_repair(sup, i);
 }
 
-void tickets_tick(struct supervisor *sup)
+void tickets_tick(const struct node *node)
 {
+	struct supervisor *sup = supervisor_of(node);
+
 	raise_limit(sup, largest(sup));
 	for (uint32_t i = 0; i < sup->node.proxies; i++) {
 		if (sup->proxy[i].ready_ns != 0 && ticket_of(sup, i) > limit_of(sup))

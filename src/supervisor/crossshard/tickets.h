@@ -5,13 +5,14 @@
 
 #include <stdint.h>
 
+struct node;
 struct supervisor;
 
 /* At the start, before any role runs. The pages are new, or their proxies dead. */
 void tickets_open(struct supervisor *sup);
 
 /* Once per tick: raises the limit, and ends proxies that have gone beyond it. */
-void tickets_tick(struct supervisor *sup);
+void tickets_tick(const struct node *node);
 
 /* The proxy in `slot` is dead and its page has no writer: a ticket that is none is replaced. */
 void tickets_repair(struct supervisor *sup, uint32_t slot);

@@ -167,8 +167,10 @@ static void log_stall(struct queue *q)
 	q->is_stall_logged = what != NULL;
 }
 
-void disk_tick(uint32_t elapsed_ms)
+void disk_tick(const struct node *node)
 {
+	const uint32_t elapsed_ms = node->tick_ms < 2 * TICK_MS ? node->tick_ms : 2 * TICK_MS;
+
 	for (int i = 0; i < DISK_QUEUE__COUNT; i++) {
 		struct queue *q = &disk.queue[i];
 

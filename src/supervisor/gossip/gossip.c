@@ -1,4 +1,5 @@
-#include "gossip/gossip.h"
+/* What the gossip role needs besides its slot: a socket to each worker, and the dialer. */
+#include "supervisor.h"
 
 #include <sys/socket.h>
 #include <unistd.h>
@@ -54,8 +55,9 @@ const struct service_calls dialer_calls = { .is_wanted = is_dialer_wanted,
 					    .start = start_dialer,
 					    .on_exit = on_dialer_exit };
 
-void gossip_reconcile(struct supervisor *sup)
+void gossip_reconcile(const struct node *node)
 {
+	struct supervisor *sup = supervisor_of(node);
 	/* Peers must not get half of a former master's data before an operator accepts it. */
 	const bool is_whole = !sup->node.clock_page->follower.is_partial;
 

@@ -138,12 +138,12 @@ static void check(struct slot *slot, uint32_t elapsed_ms)
 		early_exit_check_stuck(slot);
 }
 
-void heartbeat_tick(struct supervisor *sup, uint32_t elapsed_ms)
+void heartbeat_tick(const struct node *node)
 {
+	struct supervisor *sup = supervisor_of(node);
+	const uint32_t elapsed_ms = node->tick_ms < 2 * TICK_MS ? node->tick_ms : 2 * TICK_MS;
 	struct slot *slot;
 
-	if (elapsed_ms > 2 * TICK_MS)
-		elapsed_ms = 2 * TICK_MS;
 	slots_each(slot, i, sup)
 	{
 		if (slot->pid != 0)

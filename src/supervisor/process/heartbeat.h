@@ -4,7 +4,7 @@
 
 #include "supervisor.h"
 
-/* Looks at every live role; `elapsed_ms` since the last call. */
-void heartbeat_tick(struct supervisor *sup, uint32_t elapsed_ms);
+/* Looks at every live role. */
+void heartbeat_tick(const struct node *node);
 
 #endif

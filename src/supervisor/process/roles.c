@@ -317,8 +317,9 @@ static void assert_proxy(const struct slot *proxy)
 	BH_ASSERT(!sup->are_proxies_gone || proxy->policy.state == SLOT_DOWN);
 }
 
-void roles_assert_slots(struct supervisor *sup)
+void roles_assert_slots(const struct node *node)
 {
+	struct supervisor *sup = supervisor_of(node);
 	struct slot *slot;
 
 	slots_each(slot, i, sup) assert_slot(slot);

@@ -13,7 +13,7 @@ void roles_start(struct supervisor *sup);
 void slot_event(struct slot *slot, enum slot_event event);
 
 /* Asserts the invariants of all slots. They hold only between two callbacks of the event loop. */
-void roles_assert_slots(struct supervisor *sup);
+void roles_assert_slots(const struct node *node);
 
 /* "worker 3 (pid 123, generation 17)"; a static buffer that the next call of this function
  * overwrites. */

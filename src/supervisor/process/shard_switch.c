@@ -88,8 +88,8 @@ static void start(const struct node *node)
 
 static void resume(const struct node *node)
 {
-	handshake_retry(supervisor_of(node));
-	search_reconcile(supervisor_of(node)); /* the pause does not wait for it to stop or start */
+	handshake_retry(node);
+	search_reconcile(node); /* the pause does not wait for it to stop or start */
 	settings_sync_continue();
 	node_switched(node);
 }

@@ -333,8 +333,10 @@ void shutdown_abort(struct supervisor *sup)
 		cancel(sup, "by SHUTDOWN ABORT");
 }
 
-void shutdown_tick(struct supervisor *sup)
+void shutdown_tick(const struct node *node)
 {
+	struct supervisor *sup = supervisor_of(node);
+
 	if (sup->node.is_stopping || !words(sup)->is_waiting)
 		return;
 	if (awaits_wal_switch(sup)) {

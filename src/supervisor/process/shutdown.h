@@ -13,7 +13,7 @@ void shutdown_begin(struct supervisor *sup, bool is_by_client, uint32_t flags);
 void shutdown_restart(struct supervisor *sup);
 /* Does nothing unless the shutdown is still waiting. */
 void shutdown_abort(struct supervisor *sup);
-void shutdown_tick(struct supervisor *sup);
+void shutdown_tick(const struct node *node);
 
 /* Returns true while this node is a primary, and another is ready to take over. */
 bool shutdown_can_hand_over(const struct supervisor *sup);

@@ -85,7 +85,7 @@ static void stop_waiting(struct disk_job *job)
 {
 	(void)job;
 	cache.state = CACHE_SETTLED;
-	search_reconcile(cache.sup);
+	search_reconcile(&cache.sup->node);
 }
 
 static void on_opened(struct disk_job *job, int result)
@@ -191,8 +191,9 @@ static void connect_slot(struct slot *search, struct slot *peer)
 	peer->search_generation = search->generation;
 }
 
-void search_reconcile(struct supervisor *sup)
+void search_reconcile(const struct node *node)
 {
+	struct supervisor *sup = supervisor_of(node);
 	struct slot *search = &sup->search, *peer;
 
 	if (sup->node.is_stopping || is_switching_shards(&sup->node))
@@ -230,7 +231,7 @@ void search_reconcile(struct supervisor *sup)
 void search_ask_for(struct supervisor *sup)
 {
 	is_asked_for = true;
-	search_reconcile(sup);
+	search_reconcile(&sup->node);
 }
 
 bool search_is_open(const struct supervisor *sup)

@@ -9,7 +9,7 @@ void search_reserve_memory(const struct supervisor *sup);
 
 /* Starts or retires the process, and gives it a socket to each worker and proxy that lacks one.
  * Call it at each tick, and when a process has become ready. */
-void search_reconcile(struct supervisor *sup);
+void search_reconcile(const struct node *node);
 /* Likewise, but wants the process even without an index: a transaction may search one that it
  * creates and drops. */
 void search_ask_for(struct supervisor *sup);

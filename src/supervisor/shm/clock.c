@@ -67,11 +67,12 @@ void clock_page_resume(struct clockpage *page)
 	begin_run(page);
 }
 
-void clock_log_step(void)
+void clock_log_step(const struct node *node)
 {
 	static int64_t last_us;
 	int64_t offset_us = system_offset_us();
 
+	(void)node;
 	if (last_us != 0 && llabs(offset_us - last_us) > LOGGED_STEP_US)
 		log_warn("the system clock jumped by %.3f s; expiry times follow it",
 			 (double)(offset_us - last_us) / 1e6);

@@ -12,6 +12,6 @@ void clock_page_init(struct clockpage *page);
 void clock_page_resume(struct clockpage *page);
 
 /* Logs a warning if the system clock has jumped since the last call. */
-void clock_log_step(void);
+void clock_log_step(const struct node *node);
 
 #endif

@@ -474,8 +474,9 @@ static void wake_idle_processes(struct supervisor *sup)
 	}
 }
 
-void memory_measure(struct supervisor *sup)
+void memory_measure(const struct node *node)
 {
+	struct supervisor *sup = supervisor_of(node);
 	struct node_memory *m = &sup->node.clock_page->memory;
 
 	atomic_store(&m->begun, m->sample + 1);

@@ -5,7 +5,7 @@
 #include "supervisor.h"
 
 /* Measures the node and publishes the figures in the clock page. Once per tick. */
-void memory_measure(struct supervisor *sup);
+void memory_measure(const struct node *node);
 
 /* Finds out what pages the kernel gives for arenas now, and logs it if it is news. At start, and
  * with each worker that is started. */

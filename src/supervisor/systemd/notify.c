@@ -154,8 +154,9 @@ void notify_send(const char *fmt, ...)
 		unsent_ready[0] = '\0';
 }
 
-void notify_retry(void)
+void notify_retry(const struct node *node)
 {
+	(void)node;
 	if (unsent_ready[0] != '\0')
 		notify_send("%s", unsent_ready);
 }

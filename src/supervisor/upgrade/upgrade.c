@@ -55,7 +55,6 @@
 
 #include "admin/admin.h"
 #include "admin/audit_log.h"
-#include "gossip/gossip.h"
 #include "listeners.h"
 #include "process/early_exit.h"
 #include "process/handover.h"
@@ -719,9 +718,12 @@ void upgrade_adopt_rule(struct slot *gossip, const struct control_message *msg)
 	stop_roles(sup, OPERATION_RULE_CHANGE, 0);
 }
 
-void upgrade_adopt_local_users(struct supervisor *sup)
+void upgrade_adopt_local_users(const struct node *node)
 {
-	if (!member_file_is_saved() || !may_restart_for_rule(sup))
+	struct supervisor *sup = supervisor_of(node);
+
+	if (!users_default_needs_restart(node) || !member_file_is_saved() ||
+	    !may_restart_for_rule(sup))
 		return;
 	if (unlinkat(sup->node.dir_fd, USERS_FILE_NAME, 0) != 0)
 		return;

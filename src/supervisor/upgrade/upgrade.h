@@ -24,9 +24,9 @@ void upgrade_after_stop(struct supervisor *sup);
 
 /* Handles CONTROL_COLOCATE: restarts the node from its files, with its cluster's placement rule. */
 void upgrade_adopt_rule(struct slot *gossip, const struct control_message *msg);
-/* Restarts the node from its files, without replicated users. The checks take time, so the caller
- * repeats this for as long as the restart is needed. */
-void upgrade_adopt_local_users(struct supervisor *sup);
+/* With each tick: restarts the node from its files, without replicated users, if it has joined a
+ * cluster that has none. */
+void upgrade_adopt_local_users(const struct node *node);
 
 /* Before the workers are asked to stop. */
 void upgrade_tell_workers(struct supervisor *sup);
