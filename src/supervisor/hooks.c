@@ -1,6 +1,7 @@
 #include "hooks.h"
 
 #include "bulkhead/config/changes.h"
+#include "bulkhead/jobs/saves.h"
 
 #include "control/handshake.h"
 #include "control/messages.h"
@@ -9,7 +10,6 @@
 #include "process/handover.h"
 #include "process/launch.h"
 #include "process/restart.h"
-#include "shm/memory.h"
 
 static void on_init(struct slot *slot)
 {
@@ -55,14 +55,10 @@ static void set_exit_code(const struct node *node, int code)
 	supervisor_of(node)->exit_code = code;
 }
 
-static void measure_memory(const struct node *node)
+static void add_job_memory(const struct node *node, uint64_t *bytes, uint64_t *loan_bytes)
 {
-	memory_measure(node);
-}
-
-static void retry_handshakes(const struct node *node)
-{
-	handshake_retry(node);
+	*bytes += snapshots_memory();
+	*loan_bytes += exports_buffer_bytes(node);
 }
 
 static void resume_settings(const struct node *node)
@@ -82,8 +78,8 @@ static const struct node_hooks node_hooks = {
 	.loaded = node_loaded,
 	.helper_ended = node_helper_ended,
 	.set_exit_code = set_exit_code,
-	.measure_memory = measure_memory,
-	.retry_handshakes = retry_handshakes,
+	.add_job_memory = add_job_memory,
+	.retry_handshakes = handshake_retry,
 	.resume_settings = resume_settings,
 	.change_settings = change_settings,
 };

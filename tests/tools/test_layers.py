@@ -59,3 +59,24 @@ def test_the_parts_of_search_are_modules(tree, module, part, is_allowed):
     output = tree.run("scripts/check-layers").stdout
     assert "check-layers: 1 files" in output
     assert (f"src/{module}/a.c:" not in output) == is_allowed
+
+
+@pytest.mark.parametrize("source, line, is_allowed", [
+    ("src/report/a.c", '#include "bulkhead/config/changes.h"', True),
+    ("src/config/a.c", '#include "bulkhead/jobs/b.h"', True),
+    ("src/jobs/a.c", '#include "bulkhead/supervisor/node.h"', True),
+    ("src/jobs/a.c", '#include "bulkhead/config/changes.h"', False),
+    ("src/config/a.c", '#include "bulkhead/report/report.h"', False),
+    ("src/proxy/a.c", '#include "bulkhead/supervisor/node.h"', False),
+    ("src/jobs/a.c", '#include "supervisor.h"', False),
+    ("src/supervisor/a.c", "struct supervisor *sup;", True),
+    ("src/report/a.c", "struct supervisor *sup;", False),
+    ("src/config/a.c", "struct slot_hooks *hooks;", True),
+    ("include/bulkhead/supervisor/a.h", "struct slot;", False),
+])
+def test_the_folders_of_the_supervisor(tree, source, line, is_allowed):
+    tree.write("src/supervisor/supervisor.h", "")
+    tree.write(source, line + "\n")
+    output = tree.run("scripts/check-layers").stdout
+    assert "check-layers: 2 files" in output
+    assert (f"{source}:1:" not in output) == is_allowed

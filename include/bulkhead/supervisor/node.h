@@ -64,8 +64,8 @@ struct node_hooks {
 	void (*helper_ended)(const struct node *node);
 	/* Sets the exit code of the stop to come. */
 	void (*set_exit_code)(const struct node *node, int code);
-	/* Brings the memory figures of the clock page up to date. */
-	void (*measure_memory)(const struct node *node);
+	/* Adds the memory that saves take in files, and the part of a proxy's that is a loan. */
+	void (*add_job_memory)(const struct node *node, uint64_t *bytes, uint64_t *loan_bytes);
 	/* Sends GO to the processes that need not wait any longer. */
 	void (*retry_handshakes)(const struct node *node);
 	/* Continues the change of settings that a job has delayed. */

@@ -20,6 +20,9 @@ void segments_name(char name[SEGMENT_NAME_BYTES], const char *kind, uint32_t ind
 /* Sends the escrow's agent its segments. */
 void segments_send_agent(const struct node *node, struct channel *to);
 
+/* Measures the node and publishes the figures in the clock page. */
+void memory_measure(const struct node *node);
+
 /* Returns the bytes that the host has free or can reclaim; UINT64_MAX if it does not tell. */
 uint64_t memory_available(void);
 

@@ -128,7 +128,7 @@ void checks_resources(struct reshard *r)
 	}
 	r->memory_bytes = data_bytes + (uint64_t)r->to * SHARD_BYTES;
 	r->disk_bytes = r->has_wal ? data_bytes + r->disk_reserve : 0;
-	node->hooks->measure_memory(node);
+	memory_measure(node);
 	if (r->memory_bytes > MIN(free_memory(node), available))
 		reshard_fail(r,
 			     "not enough memory: the new shards need %" PRIu64 " MiB, and %s "

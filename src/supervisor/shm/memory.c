@@ -31,7 +31,6 @@
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/ipc/searchpage.h"
 #include "bulkhead/ipc/shardpage.h"
-#include "bulkhead/jobs/saves.h"
 #include "bulkhead/supervisor/cgroup.h"
 #include "bulkhead/supervisor/proc.h"
 #include "bulkhead/supervisor/service.h"
@@ -194,7 +193,7 @@ static void add_processes(struct supervisor *sup, struct figures *f)
 	struct slot *slot;
 
 	add_process(f, getpid());
-	f->private += snapshots_memory();
+	sup->node.hooks->add_job_memory(&sup->node, &f->private, &f->loans);
 	slots_each(slot, i, sup)
 	{
 		f->pages += segment_bytes(slot->crashpage_fd);
@@ -227,7 +226,7 @@ static void add_processes(struct supervisor *sup, struct figures *f)
 		f->page_tables += m.table_bytes;
 		f->loans += is_loan ? bytes + m.table_bytes : 0;
 	}
-	f->loans += exports_buffer_bytes(&sup->node) + sync_loan_measure(sup);
+	f->loans += sync_loan_measure(sup);
 }
 
 static void add_charge(const struct searchpage *page, uint64_t limit, struct figures *f)

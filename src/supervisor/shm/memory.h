@@ -2,10 +2,9 @@
 #ifndef BULKHEAD_SUPERVISOR_SHM_MEMORY_H
 #define BULKHEAD_SUPERVISOR_SHM_MEMORY_H
 
-#include "supervisor.h"
+#include "bulkhead/supervisor/shards.h"
 
-/* Measures the node and publishes the figures in the clock page. Once per tick. */
-void memory_measure(const struct node *node);
+#include "supervisor.h"
 
 /* Finds out what pages the kernel gives for arenas now, and logs it if it is news. At start, and
  * with each worker that is started. */
