@@ -31,7 +31,6 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/base/proctitle.h"
 #include "bulkhead/base/rand.h"
-#include "bulkhead/config/changes.h"
 #include "bulkhead/config/start.h"
 #include "bulkhead/ipc/admin.h"
 #include "bulkhead/ipc/region.h"

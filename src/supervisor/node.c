@@ -28,7 +28,6 @@
 #include "bulkhead/base/log_queue.h"
 #include "bulkhead/base/proctitle.h"
 #include "bulkhead/ipc/admin.h"
-#include "bulkhead/report/report.h"
 #include "bulkhead/supervisor/disk.h"
 #include "bulkhead/supervisor/notify.h"
 #include "bulkhead/supervisor/service.h"
@@ -36,9 +35,7 @@
 
 #include "admin/admin.h"
 #include "admin/audit_log.h"
-#include "admin/cluster_command.h"
 #include "databases.h"
-#include "listeners.h"
 #include "process/roles.h"
 #include "process/shard_loss.h"
 #include "process/shutdown.h"
@@ -50,6 +47,13 @@
 /* How often and by how much a start that takes long asks systemd for patience. */
 enum { PATIENCE_EVERY_MS = 5000, PATIENCE_MS = 30000 };
 enum { HANDOVER_MS = 3000 };
+
+static bool has_notified;    /* systemd of node->was_ready */
+static uint32_t last_up;     /* roles up when the status was reported last */
+static uint64_t patience_ms; /* when systemd was asked for patience last */
+static bool are_proxies_stopping;
+static uint64_t handover_until_ms; /* a stop waits so long for other nodes to become primary */
+static uint64_t last_tick_ms;
 
 /* Without gossip and search: the node is ready when it can serve clients. */
 static uint32_t count_up(struct supervisor *sup)
@@ -82,7 +86,7 @@ static void stop_all(struct slot *slots, uint32_t n, enum slot_event event)
 /* A primary first hands its partitions over, so that the proxies can still redirect clients. */
 static bool awaits_handover(struct supervisor *sup)
 {
-	return !sup->node.is_now && clock_mono_ms() < sup->handover_until_ms &&
+	return !sup->node.is_now && clock_mono_ms() < handover_until_ms &&
 	       shutdown_can_hand_over(sup);
 }
 
@@ -102,7 +106,7 @@ static void continue_stop(struct supervisor *sup)
 {
 	if (is_switching_shards(&sup->node) && !sup->node.is_now)
 		return;
-	if (!sup->are_proxies_stopping) {
+	if (!are_proxies_stopping) {
 		/* Clients are served meanwhile, so the pause does not grow with the indexes. */
 		if (!sup->node.is_now && upgrade_is_stopping(&sup->node.upgrade) &&
 		    saved_indexes_are_awaited(sup))
@@ -114,7 +118,7 @@ static void continue_stop(struct supervisor *sup)
 			service_kill(SERVICE_RELAY);
 		if (!service_stop(SERVICE_RELAY) || awaits_handover(sup))
 			return;
-		sup->are_proxies_stopping = true;
+		are_proxies_stopping = true;
 		stop_all(sup->proxy, sup->node.proxies, SLOT_SHUTDOWN);
 	}
 	if (!are_down(sup->proxy, sup->node.proxies))
@@ -168,7 +172,7 @@ void node_stop(struct supervisor *sup)
 			       until_ms = sup->node.clock_page->shutdown.until_ms;
 
 		sup->node.clock_page->shutdown.is_final = true;
-		sup->handover_until_ms = (until_ms > now_ms ? until_ms : now_ms) + HANDOVER_MS;
+		handover_until_ms = (until_ms > now_ms ? until_ms : now_ms) + HANDOVER_MS;
 	}
 	if (upgrade_is_for(&sup->node.upgrade, OPERATION_UPGRADE) ||
 	    upgrade_is_for(&sup->node.upgrade, OPERATION_NODE_RESTART))
@@ -209,10 +213,10 @@ static void notify_ready(struct supervisor *sup)
 	const uint32_t up = count_up(sup), all = sup->node.proxies + sup->node.shards;
 	char text[1024];
 
-	if (!sup->node.was_ready || sup->has_notified || sup->node.is_stopping ||
+	if (!sup->node.was_ready || has_notified || sup->node.is_stopping ||
 	    (gossip_catch_up(&sup->node) == MESH_SYNCING && !awaits_cluster(sup)))
 		return;
-	sup->has_notified = true;
+	has_notified = true;
 	node_describe(&sup->node, text, sizeof(text));
 	if (up == all)
 		notify_send("READY=1\nSTATUS=Running: %s", text);
@@ -265,10 +269,10 @@ static void report_status(struct supervisor *sup)
 
 	if (!sup->node.was_ready && is_startup_complete(sup))
 		become_ready(sup);
-	else if (up != sup->last_up)
+	else if (up != last_up)
 		notify_send("STATUS=%s%u of %u processes are up",
 			    sup->node.was_ready && up < all ? "Degraded: " : "", up, all);
-	sup->last_up = up;
+	last_up = up;
 }
 
 void node_loaded(const struct node *node)
@@ -337,17 +341,17 @@ static void ask_for_patience(struct supervisor *sup)
 	uint64_t now_ms = clock_mono_ms(), stalled_ms;
 	struct slot *slot;
 
-	if (now_ms - sup->patience_ms < PATIENCE_EVERY_MS)
+	if (now_ms - patience_ms < PATIENCE_EVERY_MS)
 		return;
 	if (is_shutting_down(&sup->node) && !disk_stall(&stalled_ms) &&
 	    (service_pid(SERVICE_EXPORTER) != 0 || snapshots_are_busy() ||
 	     archiver_is_finishing())) {
-		sup->patience_ms = now_ms;
+		patience_ms = now_ms;
 		notify_send("EXTEND_TIMEOUT_USEC=%d", PATIENCE_MS * 1000);
 	}
-	if (sup->has_notified || sup->node.is_stopping)
+	if (has_notified || sup->node.is_stopping)
 		return;
-	sup->patience_ms = now_ms;
+	patience_ms = now_ms;
 	if (sup->node.was_ready) {
 		notify_send("STATUS=Catching up with peers\nEXTEND_TIMEOUT_USEC=%d",
 			    PATIENCE_MS * 1000);
@@ -370,7 +374,7 @@ void node_tick(const struct node *node)
 {
 	struct supervisor *sup = supervisor_of(node);
 
-	if (node->is_stopping && !sup->are_proxies_stopping)
+	if (node->is_stopping && !are_proxies_stopping)
 		continue_stop(sup);
 	notify_ready(sup);
 	ask_for_patience(sup);
@@ -383,8 +387,8 @@ static void on_tick(struct ev_loop *loop, ev_timer *w, int events)
 
 	(void)loop;
 	(void)events;
-	sup->node.tick_ms = (uint32_t)(now_ms - sup->last_tick_ms);
-	sup->last_tick_ms = now_ms;
+	sup->node.tick_ms = (uint32_t)(now_ms - last_tick_ms);
+	last_tick_ms = now_ms;
 	tasks_tick(&sup->node);
 }
 
@@ -444,31 +448,32 @@ static void on_hangup(struct ev_loop *loop, ev_signal *w, int events)
 static void watch_signals(struct supervisor *sup)
 {
 	static const int ignored[] = { SIGPIPE, SIGUSR1, SIGUSR2, SIGALRM, SIGVTALRM, SIGPROF };
+	static ev_signal watchers[4];
 
 	for (size_t i = 0; i < sizeof(ignored) / sizeof(ignored[0]); i++)
 		signal(ignored[i], SIG_IGN);
-	ev_signal_init(&sup->on_int, on_interrupt, SIGINT);
-	ev_signal_init(&sup->on_term, on_terminate, SIGTERM);
-	ev_signal_init(&sup->on_quit, on_terminate, SIGQUIT);
-	ev_signal_init(&sup->on_hup, on_hangup, SIGHUP);
-	sup->on_int.data = sup->on_term.data = sup->on_quit.data = sup->on_hup.data = sup;
-	ev_signal_start(sup->node.loop, &sup->on_int);
-	ev_signal_start(sup->node.loop, &sup->on_term);
-	ev_signal_start(sup->node.loop, &sup->on_quit);
-	ev_signal_start(sup->node.loop, &sup->on_hup);
+	ev_signal_init(&watchers[0], on_interrupt, SIGINT);
+	ev_signal_init(&watchers[1], on_terminate, SIGTERM);
+	ev_signal_init(&watchers[2], on_terminate, SIGQUIT);
+	ev_signal_init(&watchers[3], on_hangup, SIGHUP);
+	for (size_t i = 0; i < sizeof(watchers) / sizeof(watchers[0]); i++) {
+		watchers[i].data = sup;
+		ev_signal_start(sup->node.loop, &watchers[i]);
+	}
 }
 
 static void start_timers(struct supervisor *sup)
 {
-	uint32_t watchdog_ms = notify_watchdog_ms();
+	static ev_timer tick, watchdog;
+	const uint32_t watchdog_ms = notify_watchdog_ms();
 
-	sup->last_tick_ms = clock_mono_ms();
-	ev_timer_init(&sup->tick, on_tick, TICK_MS / 1000.0, TICK_MS / 1000.0);
-	sup->tick.data = sup;
-	ev_timer_start(sup->node.loop, &sup->tick);
+	last_tick_ms = clock_mono_ms();
+	ev_timer_init(&tick, on_tick, TICK_MS / 1000.0, TICK_MS / 1000.0);
+	tick.data = sup;
+	ev_timer_start(sup->node.loop, &tick);
 	if (watchdog_ms > 0) {
-		ev_timer_init(&sup->watchdog, on_watchdog, 0.0, watchdog_ms / 1000.0);
-		ev_timer_start(sup->node.loop, &sup->watchdog);
+		ev_timer_init(&watchdog, on_watchdog, 0.0, watchdog_ms / 1000.0);
+		ev_timer_start(sup->node.loop, &watchdog);
 	}
 }
 

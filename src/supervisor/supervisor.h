@@ -51,9 +51,9 @@ struct slot {
 	struct channel channel;
 	/* It has its segments and GO: whatever changes from now on must reach it as a message. */
 	bool is_granted;
-	bool has_accused; /* it said that another role broke a rule */
-	bool is_reaped;   /* it is dead; what it still said is being read */
-	uint64_t spawned_ns, granted_ns, ready_ns; /* monotonic; 0: not yet */
+	bool has_accused;                     /* it said that another role broke a rule */
+	bool is_reaped;                       /* it is dead; what it still said is being read */
+	uint64_t spawned_ns, ready_ns;        /* monotonic; 0: not yet */
 	struct control_shard_state announced; /* what proxies were told last about this worker */
 	uint32_t log;               /* number of the log that this worker writes; 0: none */
 	bool is_wait_reported;      /* handshake.c: the log says that its start waits */
@@ -122,10 +122,6 @@ struct segments {
 	struct proxy_segments proxy[BH_PROXIES_MAX];
 };
 
-/* memory.c: what the log said last about node-memory. Percent: where the way down is reported. */
-enum memory_state { MEMORY_EASY, MEMORY_TIGHT, MEMORY_FULL };
-enum { MEMORY_TIGHT_UNTIL = 85, MEMORY_FULL_UNTIL = 95 };
-
 struct crash_log; /* crashes.c */
 struct admin;     /* admin.c */
 
@@ -152,20 +148,8 @@ struct supervisor {
 	struct crash_log *crashes;
 	struct admin *admin;
 
-	bool has_notified;          /* systemd of node.was_ready */
-	uint64_t handover_until_ms; /* a stop waits so long for other nodes to become primary */
-	bool are_proxies_stopping;
 	bool are_proxies_gone, is_gossip_gone;
 	int exit_code;
-	enum memory_state memory_state;
-	uint64_t memory_lowest;  /* since the node became full; 0: it is not */
-	uint64_t reclaim_steps;  /* of all workers at that time */
-	uint32_t memory_stalled; /* measurements since then */
-	uint32_t last_up;        /* node.c: roles up when the status was reported last */
-	uint64_t patience_ms;    /* node.c: when systemd was asked for patience last */
-	uint64_t last_tick_ms;
-	ev_timer tick, watchdog;
-	ev_signal on_int, on_term, on_quit, on_hup;
 };
 
 static inline uint32_t supervisor_slot_count(const struct supervisor *sup)

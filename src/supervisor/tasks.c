@@ -29,7 +29,6 @@
 #include "process/shutdown.h"
 #include "search/search.h"
 #include "shm/clock.h"
-#include "shm/memory.h"
 #include "upgrade/upgrade.h"
 
 static void follow_cgroup(const struct node *node)

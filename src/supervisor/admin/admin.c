@@ -30,9 +30,6 @@
 #include "bulkhead/supervisor/inherit.h"
 #include "bulkhead/supervisor/service.h"
 
-#include "admin/audit_log.h"
-#include "process/restart.h"
-
 static struct admin server;
 
 struct datagram {

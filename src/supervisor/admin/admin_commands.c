@@ -22,12 +22,10 @@
 #include "bulkhead/supervisor/notify.h"
 
 #include "admin/admin.h"
-#include "admin/audit_log.h"
 #include "admin/member_requests.h"
 #include "admin/cluster_command.h"
 #include "process/crashes.h"
 #include "process/restart.h"
-#include "process/roles.h"
 #include "process/shutdown.h"
 #include "search/search.h"
 #include "upgrade/upgrade.h"

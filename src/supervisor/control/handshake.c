@@ -108,7 +108,6 @@ static void send_go(struct slot *slot)
 	channel_send_tail(&slot->channel, CONTROL_GO, &go, sizeof(go), former_names()->data,
 			  slot->role == ROLE_PROXY ? former_names()->len : 0, -1);
 	slot->is_granted = true;
-	slot->granted_ns = clock_mono_ns();
 	slot_event(slot, SLOT_GRANTED);
 }
 

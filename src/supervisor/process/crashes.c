@@ -27,8 +27,6 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/ipc/culprit.h"
 
-#include "process/roles.h"
-
 struct quarantined {
 	_Atomic uint64_t fingerprint; /* 0: free */
 	uint64_t until_ms;            /* monotonic; past: no effect */

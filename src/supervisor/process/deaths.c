@@ -284,7 +284,7 @@ static void forget_process(struct slot *slot)
 	slot->is_granted = slot->is_reaped = slot->has_accused = false;
 	slot->is_wait_reported = false;
 	slot->gossip_generation = slot->search_generation = 0;
-	slot->granted_ns = slot->ready_ns = 0;
+	slot->ready_ns = 0;
 	slot->still_ms = slot->eof_ms = slot->frozen_ms = 0;
 	slot->is_frozen = slot->is_warned = slot->was_stalled = slot->was_halted = false;
 	slot->publication = (struct publication_watch){ 0 };

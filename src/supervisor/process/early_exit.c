@@ -77,7 +77,8 @@ static void on_poll(struct ev_loop *loop, ev_timer *w, int events)
 	ev_timer_again(loop, w);
 }
 
-bool early_exit_has_stuck(const struct slot *slot)
+/* Returns true while such a process of this slot exists. It may still change its files. */
+static bool early_exit_has_stuck(const struct slot *slot)
 {
 	return slot->early_exit.stuck_pid != 0 &&
 	       early_exit_is_unreaped(slot->early_exit.stuck_pid);

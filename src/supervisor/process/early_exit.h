@@ -31,9 +31,6 @@ void early_exit_watch_channel(struct slot *slot);
  * while it has no heartbeat, or a panic mark. */
 void early_exit_check_stuck(struct slot *slot);
 
-/* Returns true while such a process of this slot exists. It may still change its files. */
-bool early_exit_has_stuck(const struct slot *slot);
-
 /* Reaps such a child of the supervisor that executed this one. */
 void early_exit_adopt(struct supervisor *sup, pid_t pid);
 

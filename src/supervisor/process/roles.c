@@ -195,14 +195,16 @@ static void perform(struct slot *slot, const struct policy_step *step)
 		start_process(slot);
 }
 
-enum heartbeat_state heartbeat_state_of(const struct slot *slot)
+/* As of the last tick. */
+static enum heartbeat_state heartbeat_state_of(const struct slot *slot)
 {
 	if (slot->is_frozen)
 		return HEARTBEAT_FROZEN;
 	return slot->is_warned ? HEARTBEAT_STALLED : HEARTBEAT_OK;
 }
 
-bool slot_is_repairing(const struct slot *slot)
+/* Returns true for a worker whose shard is being copied from the peers. Proxies see it as held. */
+static bool slot_is_repairing(const struct slot *slot)
 {
 	return slot->role == ROLE_WORKER &&
 	       clockpage_is_repairing(slot->sup->node.clock_page, slot->index);

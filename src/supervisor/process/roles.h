@@ -24,9 +24,6 @@ const char *slot_name(const struct slot *slot);
 /* Returns what other folders may know of the slot. */
 struct role_status slot_status(const struct slot *slot);
 
-/* As of the last tick. */
-enum heartbeat_state heartbeat_state_of(const struct slot *slot);
-
 /* The state of a shard as proxies are told. */
 struct control_shard_state roles_shard_state(const struct slot *worker);
 
@@ -38,8 +35,5 @@ void slot_violation(struct slot *slot, const char *why);
 
 /* Prepares so many worker slots, all down, for a warm start on the shards of a reshard. */
 void roles_renew_workers(struct supervisor *sup, uint32_t count);
-
-/* Returns true for a worker whose shard is being copied from the peers. Proxies see it as held. */
-bool slot_is_repairing(const struct slot *slot);
 
 #endif

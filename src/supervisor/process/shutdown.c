@@ -27,7 +27,6 @@
 #include "bulkhead/supervisor/notify.h"
 
 #include "admin/admin.h"
-#include "process/roles.h"
 #include "upgrade/upgrade.h"
 
 #define STOP_ADVICE \

@@ -77,6 +77,16 @@ struct process_memory memory_of_process(pid_t pid)
 
 /* ---- the sum -------------------------------------------------------------------------------- */
 
+/* What the log said last about node-memory. Percent: where the way down is reported. */
+static enum memory_state { MEMORY_EASY, MEMORY_TIGHT, MEMORY_FULL } logged_state;
+enum { MEMORY_TIGHT_UNTIL = 85, MEMORY_FULL_UNTIL = 95 };
+
+static struct {
+	uint64_t lowest;        /* since the node became full; 0: it is not */
+	uint64_t reclaim_steps; /* of all workers at that time */
+	uint32_t stalled;       /* measurements since then */
+} full;
+
 struct figures {
 	uint64_t arenas, shardpages, replies, requests, pages, page_tables, private;
 	uint64_t of_holder[LEDGER_HOLDERS];
@@ -378,7 +388,7 @@ static void log_figures(const struct node_memory *m, const char *what)
 static void report(struct supervisor *sup)
 {
 	const struct node_memory *m = &sup->node.clock_page->memory;
-	enum memory_state state = sup->memory_state;
+	enum memory_state state = logged_state;
 
 	if (node_memory_room(m, NODE_FULL_PERCENT) < 0)
 		state = MEMORY_FULL;
@@ -390,15 +400,15 @@ static void report(struct supervisor *sup)
 		state = MEMORY_EASY;
 	else if (state == MEMORY_FULL)
 		state = MEMORY_TIGHT;
-	if (state == sup->memory_state)
+	if (state == logged_state)
 		return;
 	if (state == MEMORY_FULL)
 		log_figures(m, "nearly exhausted, only reads and deletions are accepted");
-	else if (state == MEMORY_TIGHT && sup->memory_state == MEMORY_EASY)
+	else if (state == MEMORY_TIGHT && logged_state == MEMORY_EASY)
 		log_figures(m, "writes that need more memory are rejected");
 	else if (state == MEMORY_EASY)
 		log_info("memory: usage is back below the limit");
-	sup->memory_state = state;
+	logged_state = state;
 }
 
 enum { PROGRESS_BYTES = 256 << 10, STUCK_SAMPLES = 25 };
@@ -421,17 +431,16 @@ static void judge_progress(struct supervisor *sup)
 	struct node_memory *m = &sup->node.clock_page->memory;
 
 	if (node_memory_room(m, NODE_FULL_PERCENT) >= 0) {
-		sup->memory_lowest = sup->memory_stalled = 0;
-	} else if (sup->memory_lowest == 0 || m->used + PROGRESS_BYTES < sup->memory_lowest ||
-		   reclaim_steps(sup) != sup->reclaim_steps) {
-		sup->reclaim_steps = reclaim_steps(sup);
-		sup->memory_lowest = m->used;
-		sup->memory_stalled = 0;
-	} else if (sup->memory_stalled < STUCK_SAMPLES) {
-		sup->memory_stalled++;
+		full.lowest = full.stalled = 0;
+	} else if (full.lowest == 0 || m->used + PROGRESS_BYTES < full.lowest ||
+		   reclaim_steps(sup) != full.reclaim_steps) {
+		full.reclaim_steps = reclaim_steps(sup);
+		full.lowest = m->used;
+		full.stalled = 0;
+	} else if (full.stalled < STUCK_SAMPLES) {
+		full.stalled++;
 	}
-	atomic_store_explicit(&m->is_stuck, sup->memory_stalled == STUCK_SAMPLES,
-			      memory_order_relaxed);
+	atomic_store_explicit(&m->is_stuck, full.stalled == STUCK_SAMPLES, memory_order_relaxed);
 }
 
 static long preemptions(void)
