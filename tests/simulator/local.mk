@@ -10,7 +10,9 @@ tests_simulator_preload_so_SOURCES = \
 	tests/simulator/preload/network.c \
 	tests/simulator/preload/poll.c \
 	tests/simulator/preload/process.c \
+	tests/simulator/preload/sandbox.c \
 	tests/simulator/preload/scheduler.c \
+	tests/simulator/preload/streams.c \
 	tests/simulator/preload/threads.c \
 	tests/simulator/preload/transfer.c \
 	tests/simulator/preload/world.h

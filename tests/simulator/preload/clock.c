@@ -206,16 +206,21 @@ REPLACE(int, timer_create, clockid_t id, struct sigevent *event, timer_t *ret)
 	return 0;
 }
 
-REPLACE(int, timer_settime, timer_t id, int flags, const struct itimerspec *value, void *ret_old)
+static int set_timer(struct timer *timer, int flags, const struct itimerspec *value, void *ret_old)
 {
 	const uint64_t ns = timespec_ns(&value->it_value);
-	struct timer *timer = id;
 
 	if (flags != 0 || ret_old || timespec_ns(&value->it_interval) != 0)
 		sim_fail("only relative one-shot timers are simulated");
 	timer->due_ns = ns != 0 ? clock_after(ns) : NEVER;
 	publish_next_timer();
 	return 0;
+}
+
+REPLACE(int, timer_settime, timer_t id, int flags, const struct itimerspec *value, void *ret_old)
+{
+	ASK_FILTER(REAL(syscall)(SYS_timer_settime, -1, 0, NULL, NULL));
+	return set_timer(id, flags, value, ret_old);
 }
 
 REPLACE(int, timerfd_create, clockid_t id, int flags)
@@ -228,11 +233,12 @@ REPLACE(int, timerfd_settime, int fd, int flags, const struct itimerspec *value,
 {
 	eventfd_t expirations;
 
+	ASK_FILTER(REAL(timerfd_settime)(-1, flags, value, NULL));
 	task_step(SYSTEM_CALL_NS);
 	for (struct timer *t = timers; t < timers + timer_count; t++) {
 		if (t->fd == fd) {
 			REAL(eventfd_read)(fd, &expirations);
-			return replaced_timer_settime(t, flags, value, ret_old);
+			return set_timer(t, flags, value, ret_old);
 		}
 	}
 	errno = EINVAL;

@@ -1,7 +1,7 @@
 /* Creating and joining the world, and the functions that world.py calls.
  *
  * The first process of the PID namespace stays outside the simulation as its monitor. It takes the
- * turn back from a process that has exited, and ends a run in which a task keeps the turn. */
+ * turn back from a process that has exited or stopped, and ends a run in which a task keeps the turn. */
 #include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
@@ -94,6 +94,10 @@ static _Noreturn void monitor(pid_t driver)
 		if (process_await_exit(pid, MONITOR_PERIOD_MS) && world->holder_pid == pid &&
 		    pid != driver) {
 			process_remove(process_find(pid));
+			turn_pass();
+		} else if (atomic_exchange(&world->holder_stops, false)) {
+			process_await_stop(process_find(world->holder_pid));
+			tasks_wake(NULL);
 			turn_pass();
 		}
 		if (world->c.switches != switches) {

@@ -41,6 +41,7 @@ REPLACE(int, sched_getaffinity, pid_t pid, size_t size, cpu_set_t *ret)
 {
 	if (!self)
 		return REAL(sched_getaffinity)(pid, size, ret);
+	ASK_FILTER(REAL(sched_getaffinity)(pid, size, ret));
 	CPU_ZERO_S(size, ret);
 	for (size_t cpu = 0; cpu < own_host()->cpus; cpu++)
 		CPU_SET_S(cpu, size, ret);

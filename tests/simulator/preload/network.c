@@ -75,7 +75,7 @@ static int bind_name(int fd, const struct name *name)
 
 static bool is_bound(const struct name *name)
 {
-	const int probe = REAL(socket)(AF_UNIX, SOCK_STREAM, 0);
+	const int probe = (int)OWN_CALL(socket, AF_UNIX, SOCK_STREAM, 0);
 	const bool is_taken = bind_name(probe, name) != 0;
 
 	close(probe);
@@ -86,9 +86,10 @@ REPLACE(int, socket, int family, int type, int protocol)
 {
 	if (self && family == AF_INET6)
 		return fail_with(EAFNOSUPPORT);
-	if (self && family == AF_INET)
-		return REAL(socket)(AF_UNIX, type, 0);
-	return REAL(socket)(family, type, protocol);
+	if (!self || family != AF_INET)
+		return REAL(socket)(family, type, protocol);
+	ASK_FILTER(REAL(socket)(family, type, -1));
+	return (int)OWN_CALL(socket, AF_UNIX, type, 0);
 }
 
 REPLACE(int, bind, int fd, const struct sockaddr *address, socklen_t len)
@@ -136,7 +137,7 @@ static bool read_own_name(int fd, struct name *ret)
 	socklen_t len = sizeof(*ret);
 
 	*ret = (struct name){ 0 };
-	return self && REAL(getsockname)(fd, (struct sockaddr *)ret, &len) == 0 &&
+	return self && OWN_CALL(getsockname, fd, (long)ret, (long)&len) == 0 &&
 	       len == sizeof(*ret) &&
 	       memcmp(ret->prefix, router.prefix, sizeof(ret->prefix)) == 0 && ret->local.port != 0;
 }
@@ -150,8 +151,8 @@ bool network_discards_send(int fd)
 
 	if (!read_own_name(fd, &name) || name.local.address != htonl(INADDR_LOOPBACK))
 		return false;
-	getsockopt(fd, SOL_SOCKET, SO_BROADCAST, &has_discarded, &len);
-	setsockopt(fd, SOL_SOCKET, SO_BROADCAST, &(int){ 1 }, len);
+	OWN_CALL(getsockopt, fd, SOL_SOCKET, SO_BROADCAST, (long)&has_discarded, (long)&len);
+	OWN_CALL(setsockopt, fd, SOL_SOCKET, SO_BROADCAST, (long)&(int){ 1 }, len);
 	return !has_discarded;
 }
 
@@ -170,23 +171,30 @@ REPLACE(int, getsockname, int fd, struct sockaddr *ret, socklen_t *len)
 {
 	struct name name;
 
+	ASK_FILTER(REAL(getsockname)(-1, ret, len));
 	if (!read_own_name(fd, &name))
 		return REAL(getsockname)(fd, ret, len);
 	return report(name.local, ret, len);
 }
 
-REPLACE(int, getpeername, int fd, struct sockaddr *ret, socklen_t *len)
+static int read_peer_name(int fd, struct sockaddr *ret, socklen_t *len)
 {
 	struct name name;
 	socklen_t name_len = sizeof(name);
 
 	if (!read_own_name(fd, &name))
-		return REAL(getpeername)(fd, ret, len);
+		return (int)OWN_CALL(getpeername, fd, (long)ret, (long)len);
 	if (name.remote.port != 0)
 		return report(name.remote, ret, len);
-	if (REAL(getpeername)(fd, (struct sockaddr *)&name, &name_len) != 0)
+	if (OWN_CALL(getpeername, fd, (long)&name, (long)&name_len) != 0)
 		return -1;
 	return report(name.local, ret, len);
+}
+
+REPLACE(int, getpeername, int fd, struct sockaddr *ret, socklen_t *len)
+{
+	ASK_FILTER(REAL(getpeername)(-1, ret, len));
+	return read_peer_name(fd, ret, len);
 }
 
 REPLACE(int, accept4, int listener, struct sockaddr *ret, socklen_t *len, int flags)
@@ -198,11 +206,12 @@ REPLACE(int, accept4, int listener, struct sockaddr *ret, socklen_t *len, int fl
 	const int fd = REAL(accept4)(listener, NULL, NULL, flags);
 
 	if (fd >= 0 && ret)
-		replaced_getpeername(fd, ret, len);
+		read_peer_name(fd, ret, len);
 	return fd;
 }
 
 REPLACE(int, setsockopt, int fd, int level, int option, const void *value, socklen_t len)
 {
+	ASK_FILTER(REAL(setsockopt)(-1, level, option, value, len));
 	return self && level != SOL_SOCKET ? 0 : REAL(setsockopt)(fd, level, option, value, len);
 }

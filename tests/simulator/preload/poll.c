@@ -22,9 +22,9 @@ void poll_forget(void)
 
 static void open_private_epoll(void)
 {
-	const int fd = epoll_create1(EPOLL_CLOEXEC);
+	const int fd = (int)OWN_CALL(epoll_create1, EPOLL_CLOEXEC);
 
-	private_epoll = fcntl(fd, F_DUPFD_CLOEXEC, FIRST_PRIVATE_FD);
+	private_epoll = (int)OWN_CALL(fcntl, fd, F_DUPFD_CLOEXEC, FIRST_PRIVATE_FD);
 	if (private_epoll < 0)
 		sim_fail("cannot create an epoll instance");
 	close(fd);
@@ -87,12 +87,19 @@ static void change_private_epoll(int operation, const struct pollfd *fds, nfds_t
 	}
 }
 
+static int poll_now(struct pollfd *fds, nfds_t count)
+{
+	struct timespec no_time = { 0 };
+
+	return (int)OWN_CALL(ppoll, (long)fds, (long)count, (long)&no_time);
+}
+
 static int poll_until(struct pollfd *fds, nfds_t count, uint64_t due_ns)
 {
 	int n;
 
 	task_step(SYSTEM_CALL_NS);
-	while ((n = REAL(poll)(fds, count, 0)) == 0 && world->c.now_ns < due_ns) {
+	while ((n = poll_now(fds, count)) == 0 && world->c.now_ns < due_ns) {
 		if (private_epoll == 0)
 			open_private_epoll();
 		change_private_epoll(EPOLL_CTL_ADD, fds, count);
@@ -120,6 +127,7 @@ REPLACE(int, poll, struct pollfd *fds, nfds_t count, int timeout_ms)
 {
 	if (!self)
 		return REAL(poll)(fds, count, timeout_ms);
+	ASK_FILTER(REAL(poll)(NULL, 0, 0));
 	return poll_until(fds, count, deadline_of(timeout_ms));
 }
 
@@ -128,6 +136,7 @@ REPLACE(int, ppoll, struct pollfd *fds, nfds_t count, const struct timespec *tim
 {
 	if (blocked)
 		sim_fail("ppoll with a signal mask is not simulated");
+	ASK_FILTER(REAL(ppoll)(NULL, 0, &(struct timespec){ 0 }, NULL));
 	return poll_until(fds, count, timeout ? clock_after(timespec_ns(timeout)) : NEVER);
 }
 

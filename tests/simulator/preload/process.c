@@ -2,7 +2,7 @@
  *
  * The kernel carries out SIGKILL and SIGSTOP in the background. Their sender therefore keeps the
  * turn until they have taken effect. Other signals stay pending until their target has the turn.
- * A process that exits by itself has the turn, and control.c takes it back. */
+ * A process that exits or stops by itself has the turn, and control.c takes it back. */
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
@@ -102,7 +102,7 @@ static const char *proc_field(const char *path, const char *label)
 	return at ? at + strlen(label) : "";
 }
 
-static void await_stop(const struct process *process)
+void process_await_stop(const struct process *process)
 {
 	for (const struct task *t = world->task; t < world->task + world->tasks; t++) {
 		char path[PROC_TEXT_BYTES];
@@ -121,6 +121,10 @@ static int send_signal(pid_t pid, int sig)
 
 	if (!target)
 		return REAL(kill)(pid, sig);
+	if (sig == SIGSTOP && self && target == own_process()) {
+		task_stop_process();
+		return 0;
+	}
 	keeps_turn++;
 	const int result = REAL(kill)(pid, sig);
 
@@ -128,7 +132,7 @@ static int send_signal(pid_t pid, int sig)
 		process_await_exit(pid, -1);
 		process_remove(target);
 	} else if (sig == SIGSTOP) {
-		await_stop(target);
+		process_await_stop(target);
 		target->is_stopped = true;
 	} else {
 		target->is_stopped &= sig != SIGCONT;
@@ -212,15 +216,25 @@ REPLACE(int, prctl, int option, unsigned long a, unsigned long b, unsigned long 
 	return 0;
 }
 
-REPLACE(pid_t, waitpid, pid_t pid, int *status, int flags)
+REPLACE(pid_t, wait4, pid_t pid, int *status, int flags, struct rusage *usage)
 {
 	pid_t found;
 
 	if (!self || (flags & WNOHANG))
-		return REAL(waitpid)(pid, status, flags);
-	while ((found = REAL(waitpid)(pid, status, flags | WNOHANG)) == 0)
+		return REAL(wait4)(pid, status, flags, usage);
+	while ((found = REAL(wait4)(pid, status, flags | WNOHANG, usage)) == 0)
 		task_wait(NEVER);
 	return found;
+}
+
+REPLACE(pid_t, wait3, int *status, int flags, struct rusage *usage)
+{
+	return replaced_wait4(-1, status, flags, usage);
+}
+
+REPLACE(pid_t, waitpid, pid_t pid, int *status, int flags)
+{
+	return replaced_wait4(pid, status, flags, NULL);
 }
 
 REPLACE(int, waitid, idtype_t type, id_t id, siginfo_t *info, int flags)
@@ -254,11 +268,4 @@ REPLACE(int, close_range, unsigned first, unsigned last, int flags)
 REPLACE(long, ptrace, void)
 {
 	sim_fail("ptrace is not simulated");
-}
-
-/* This library's own system calls would violate the sandbox. */
-REPLACE(int, seccomp_load, void *filter)
-{
-	(void)filter;
-	return 0;
 }

@@ -10,6 +10,7 @@
  *
  * A task without the turn blocks all signals. So handlers too run only with the turn. */
 #include <errno.h>
+#include <limits.h>
 #include <linux/futex.h>
 #include <pthread.h>
 #include <sched.h>
@@ -146,8 +147,9 @@ static void await_turn(void)
 		REAL(syscall)(SYS_futex, &self->has_turn, FUTEX_WAIT, 0, NULL);
 	self->has_turn = 0;
 	/* A thread frees memory as it ends, which must not overlap with anything else. */
-	while (world->exiting_tid != 0 && tgkill(world->exiting_pid, world->exiting_tid, 0) == 0)
-		REAL(sched_yield)();
+	while (world->exiting_tid != 0 &&
+	       OWN_CALL(tgkill, world->exiting_pid, world->exiting_tid, 0) == 0)
+		OWN_CALL(sched_yield, 0);
 	world->exiting_tid = 0;
 }
 
@@ -167,7 +169,7 @@ static bool will_handle_signal(const sigset_t *blocked)
 	if (!self->may_have_signal)
 		return false;
 	self->may_have_signal = false;
-	sigpending(&pending);
+	OWN_CALL(rt_sigpending, (long)&pending, NSIG / CHAR_BIT);
 	for (int sig = 1; sig < SIGRTMIN; sig++) {
 		if (sigismember(&pending, sig) == 1 && !sigismember(blocked, sig) &&
 		    sigaction(sig, NULL, &action) == 0 && action.sa_handler != SIG_DFL &&
@@ -205,6 +207,19 @@ void task_sleep_until(uint64_t due_ns)
 {
 	while (world->c.now_ns < due_ns)
 		task_wait(due_ns);
+}
+
+void task_stop_process(void)
+{
+	sigset_t blocked;
+
+	signals_block(&blocked);
+	self->due_ns = 0;
+	own_process()->is_stopped = true;
+	world->holder_stops = true;
+	REAL(kill)(getpid(), SIGSTOP);
+	await_turn();
+	pthread_sigmask(SIG_SETMASK, &blocked, NULL);
 }
 
 void task_step(uint64_t cost_ns)
@@ -277,6 +292,11 @@ void task_end(void)
 
 REPLACE(int, sched_yield, void)
 {
+	static bool has_asked; /* only once, because it gives the CPU to the machine's other work */
+
+	if (!has_asked)
+		ASK_FILTER(REAL(sched_yield)());
+	has_asked = is_sandboxed;
 	task_step(SYSTEM_CALL_NS);
 	if (self)
 		task_wait(0);

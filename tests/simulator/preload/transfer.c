@@ -24,7 +24,8 @@ static bool await_ready(int fd, short events)
 	struct timeval timeout = { 0 };
 	socklen_t len = sizeof(timeout);
 
-	getsockopt(fd, SOL_SOCKET, events == POLLIN ? SO_RCVTIMEO : SO_SNDTIMEO, &timeout, &len);
+	OWN_CALL(getsockopt, fd, SOL_SOCKET, events == POLLIN ? SO_RCVTIMEO : SO_SNDTIMEO,
+		 (long)&timeout, (long)&len);
 	const uint64_t ns = timeval_ns(&timeout);
 	const uint64_t due_ns = ns != 0 ? clock_after(ns) : NEVER;
 
@@ -46,14 +47,6 @@ static bool await_input(int fd, int flags)
 REPLACE(ssize_t, read, int fd, void *to, size_t bytes)
 {
 	return await_input(fd, 0) ? REAL(read)(fd, to, bytes) : -1;
-}
-
-/* The C library's streams do not call read() above. A line must arrive in one piece. */
-REPLACE(char *, fgets, char *to, int bytes, FILE *stream)
-{
-	if (stream == stdin && stream->_IO_read_ptr == stream->_IO_read_end)
-		await_input(STDIN_FILENO, 0);
-	return REAL(fgets)(to, bytes, stream);
 }
 
 REPLACE(ssize_t, recv, int fd, void *to, size_t bytes, int flags)
@@ -78,7 +71,7 @@ REPLACE(int, eventfd_write, int fd, eventfd_t value)
 }
 
 /* A blocking call can send a part here, as it can when a signal interrupts it. */
-REPLACE(ssize_t, sendmsg, int fd, const struct msghdr *message, int flags)
+static ssize_t send_message(int fd, const struct msghdr *message, int flags)
 {
 	ssize_t n;
 
@@ -86,7 +79,7 @@ REPLACE(ssize_t, sendmsg, int fd, const struct msghdr *message, int flags)
 		return REAL(sendmsg)(fd, message, flags);
 	task_step(SYSTEM_CALL_NS);
 	do
-		n = REAL(sendmsg)(fd, message, flags | MSG_DONTWAIT);
+		n = OWN_CALL(sendmsg, fd, (long)message, flags | MSG_DONTWAIT);
 	while (n < 0 && errno == EAGAIN && blocks(fd, flags) && await_ready(fd, POLLOUT));
 	if (n < 0 && errno == EPIPE && network_discards_send(fd)) {
 		n = 0;
@@ -96,11 +89,23 @@ REPLACE(ssize_t, sendmsg, int fd, const struct msghdr *message, int flags)
 	return n;
 }
 
-REPLACE(ssize_t, send, int fd, void *from, size_t bytes, int flags)
+static ssize_t send_bytes(int fd, void *from, size_t bytes, int flags)
 {
 	struct iovec part = { from, bytes };
 
-	return replaced_sendmsg(fd, &(struct msghdr){ .msg_iov = &part, .msg_iovlen = 1 }, flags);
+	return send_message(fd, &(struct msghdr){ .msg_iov = &part, .msg_iovlen = 1 }, flags);
+}
+
+REPLACE(ssize_t, sendmsg, int fd, const struct msghdr *message, int flags)
+{
+	ASK_FILTER(REAL(sendmsg)(fd, NULL, flags));
+	return send_message(fd, message, flags);
+}
+
+REPLACE(ssize_t, send, int fd, void *from, size_t bytes, int flags)
+{
+	ASK_FILTER(REAL(send)(-1, from, bytes, flags));
+	return send_bytes(fd, from, bytes, flags);
 }
 
 /* All processes share one log. Each line begins with the virtual time and the host. */
@@ -123,7 +128,7 @@ REPLACE(ssize_t, write, int fd, void *from, size_t bytes)
 	if (!self || fstat(fd, &file) != 0)
 		return REAL(write)(fd, from, bytes);
 	if (S_ISSOCK(file.st_mode))
-		return replaced_send(fd, from, bytes, 0);
+		return send_bytes(fd, from, bytes, 0);
 	task_step(SYSTEM_CALL_NS);
 	if (S_ISFIFO(file.st_mode) && blocks(fd, 0)) {
 		await_ready(fd, POLLOUT);
@@ -131,7 +136,7 @@ REPLACE(ssize_t, write, int fd, void *from, size_t bytes)
 	} else if (file.st_dev == world->c.log_device && file.st_ino == world->c.log_inode) {
 		write_log(fd, from, bytes);
 		return (ssize_t)bytes;
-	} else if (disk_holds(&file)) {
+	} else if (disk_has_faults(&file)) {
 		const bool appends = fcntl(fd, F_GETFL) & O_APPEND;
 
 		disk_before_write(fd, appends ? file.st_size : lseek(fd, 0, SEEK_CUR), bytes);

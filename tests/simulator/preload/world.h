@@ -14,6 +14,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/time.h>
 #include <sys/types.h>
 #include <time.h>
@@ -95,6 +96,8 @@ struct world {
 	struct controls c;
 	_Atomic unsigned holder; /* of the turn */
 	_Atomic pid_t holder_pid;
+	_Atomic bool
+		holder_stops; /* it is stopping its own process, so the monitor passes the turn */
 	uint64_t turn_began_ns;
 	pid_t exiting_pid, exiting_tid; /* a thread that gave up the turn in order to end */
 	unsigned tasks;                 /* no later entry is used */
@@ -153,6 +156,8 @@ void task_step(uint64_t cost_ns);
 bool task_wait(uint64_t due_ns);
 /* Passes the turn until that time, whatever happens meanwhile. */
 void task_sleep_until(uint64_t due_ns);
+/* Stops the own process, and returns with the turn after a SIGCONT. */
+void task_stop_process(void);
 /* Wakes the tasks of one process, or with NULL of all, and has them look for signals. */
 void tasks_wake(const struct process *process);
 /* Gives the turn to the next task. */
@@ -165,6 +170,7 @@ struct process *process_find(pid_t pid);
 struct process *process_create(unsigned host);
 pid_t process_fork(unsigned host);
 bool process_await_exit(pid_t pid, int real_ms);
+void process_await_stop(const struct process *process);
 /* Removes a process that has exited. */
 void process_remove(struct process *process);
 
@@ -188,9 +194,28 @@ void poll_forget(void);
  * 127.0.0.1. */
 bool network_discards_send(int fd);
 
+/* sandbox.c */
+
+enum { OWN_CALL_ARGUMENTS = 5 };
+
+extern bool is_sandboxed;
+
+/* A system call that this library needs, and that the program's seccomp filter may forbid. */
+#define OWN_CALL(name, ...) own_call(SYS_##name, (const long[OWN_CALL_ARGUMENTS]){ __VA_ARGS__ })
+long own_call(long number, const long arguments[OWN_CALL_ARGUMENTS]);
+
+/* Makes a call without an effect, so that the filter ends the program if it forbids that call. */
+#define ASK_FILTER(call) \
+	do { \
+		const int errno_before = errno; \
+		if (is_sandboxed) \
+			(void)(call); \
+		errno = errno_before; \
+	} while (0)
+
 /* disk.c */
 
-bool disk_holds(const struct stat *file);
+bool disk_has_faults(const struct stat *file);
 void disk_before_write(int fd, off_t offset, size_t bytes);
 
 #endif
