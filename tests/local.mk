@@ -924,7 +924,6 @@ EXTRA_DIST += \
 	tests/process/tx_kill.c \
 	tests/process/virtual_clock.py \
 	tests/quick.list \
-	tests/virtual-clock.list \
 	tests/runner/cpu_report.py \
 	tests/runner/selection.py \
 	tests/support/__init__.py \

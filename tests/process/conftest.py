@@ -32,7 +32,7 @@ def programs():
 def fault_programs():
     """Where the programs of the fault build are."""
     if "BULKHEAD_FAULT_BIN" not in os.environ:
-        pytest.skip("needs the programs of the fault build: scripts/test fault_steps")
+        pytest.skip("needs the programs of the fault build: scripts/test fault_steps real_time")
     return Path(os.environ["BULKHEAD_FAULT_BIN"])
 
 
@@ -52,8 +52,9 @@ def no_aws_credentials():
 def pytest_configure(config):
     for module in WITH_FIXTURES:
         config.pluginmanager.import_plugin(f"support.{module}")
-    config.addinivalue_line("markers", "upgrade: uses a release; scripts/test runs it in the stage upgrade")
-    config.addinivalue_line("markers", "fault: uses fault_programs; scripts/test runs it in the stage fault_steps")
+    config.addinivalue_line("markers", "upgrade: uses a release; scripts/test runs it in the stage upgrade or real_time_rest")
+    config.addinivalue_line("markers", "fault: uses fault_programs; scripts/test runs it in the stage fault_steps or real_time_rest")
+    config.addinivalue_line("markers", "real_time(reason): does not run in the simulator; virtual_clock.py lists the reasons")
 
 
 def pytest_itemcollected(item):
@@ -64,13 +65,21 @@ def pytest_itemcollected(item):
 
 
 def pytest_collection_modifyitems(items):
-    virtual_clock.replace_listed(items)
+    virtual_clock.replace_tests(items)
+
+
+@pytest.fixture(scope="session")
+def simulator_runner(pytestconfig):
+    """It outlives the last test, which would otherwise be charged with the CPU time of all."""
+    runner = virtual_clock.Runner()
+    pytestconfig.add_cleanup(runner.close)
+    return runner
 
 
 @pytest.fixture(scope="module")
-def simulated_file(request):
-    with virtual_clock.start_runner(request.path) as runner:
-        yield runner
+def simulated_file(request, simulator_runner):
+    with simulator_runner.open(request.path) as run:
+        yield run
 
 
 @pytest.hookimpl(hookwrapper=True)

@@ -32,6 +32,8 @@ TOOLS = Path(os.environ.get("BULKHEAD_TOOLS") or TOP / ".build/default/tests/pro
 POLL_MAX_S = 0.05
 IS_LONG = os.environ.get("BULKHEAD_LONG") == "1"
 SHORT_RUN_SEED = 20261122
+IS_SIMULATED = os.environ.get("BULKHEAD_CLOCK") == "inside"  # see virtual_clock.py
+SIMULATOR_FD = 1000  # WORLD_FD; the simulator's own descriptors begin there
 
 ROLES = {"supervisor", "proxy", "worker"}
 READY_S = 60.0
@@ -45,6 +47,11 @@ _libc = ctypes.CDLL(None, use_errno=True)
 def long_or_short(long, short):
     """A test's size: the full one with BULKHEAD_LONG=1, else one that fits the test command."""
     return long if IS_LONG else short
+
+
+def require_real_time(reason):
+    """For functions that would fail obscurely in the simulator, or measure the simulator itself."""
+    assert not IS_SIMULATED, f'this test needs @pytest.mark.real_time("{reason}")'
 
 
 def environment_seed():
@@ -165,6 +172,8 @@ def open_files(pid):
         for entry in os.listdir(f"/proc/{pid}/fd"):
             with contextlib.suppress(FileNotFoundError):
                 target = os.readlink(f"/proc/{pid}/fd/{entry}")
+                if IS_SIMULATED and int(entry) >= SIMULATOR_FD and target == "anon_inode:[eventpoll]":
+                    continue
                 target = re.sub(r"^/.*/(bulkhead-[a-z]+|bulkheadctl)(\.real)?( \(deleted\))?$", r"\1", target)  # tests move programs
                 names[re.sub(r"\[\d+\]|/proc/\d+|(?<=-\d)\.\d+|\d+(?=\.log$)| \(deleted\)$", "", target)] += 1
     return collections.Counter({name: n - (n == 2 and name.endswith("/.log")) for name, n in names.items()})
@@ -186,6 +195,7 @@ def without_log_on_its_way(files):
 
 def cpu_seconds(pid):
     """What a process with one thread has computed up to now: exactly, where the kernel keeps account of it."""
+    require_real_time("cpu")
     with contextlib.suppress(FileNotFoundError):
         return int(Path(f"/proc/{pid}/schedstat").read_text().split()[0]) / 1e9
     fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
@@ -200,6 +210,7 @@ def function_offset(program, name):
 
 
 def status_kib(pid, name):
+    require_real_time("memory")
     for line in Path(f"/proc/{pid}/status").read_text().splitlines():
         if line.startswith(name + ":"):
             return int(line.split()[1])
@@ -208,6 +219,7 @@ def status_kib(pid, name):
 
 def step_kill(*args, seconds=300):
     """tests/process/step_kill, second form: a signal at an instruction."""
+    require_real_time("ptrace")
     done = subprocess.run([str(TOOLS / "step_kill"), *map(str, args)], capture_output=True, text=True,
                           timeout=seconds, check=False)
     check_ptrace(done.stderr, TOOLS)
@@ -218,6 +230,7 @@ def step_kill(*args, seconds=300):
 @contextlib.contextmanager
 def step_kill_in_background(*args, seconds=300):
     """The same while the body makes the process come to that instruction."""
+    require_real_time("ptrace")
     command = [str(TOOLS / "step_kill"), *map(str, args)]
     with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True) as process:
         try:
@@ -237,6 +250,7 @@ def inject(pid, number, *args):
                               capture_output=True, text=True, timeout=60, check=False)
         return "does not wait in a system call" not in done.stderr and done
 
+    require_real_time("ptrace")
     done = await_event("the process waits in a system call", attempt)
     check_ptrace(done.stderr, TOOLS)
     assert done.returncode == 0, done.stderr
@@ -678,6 +692,7 @@ class Load:
     def __init__(self, cluster, *args, name=None, fds=(), clients=50, **options):
         """`fds`: (socket, tag) of connections to use, the socket is taken over; `args` and `options` are
         those of load.c."""
+        require_real_time("races")
         self.cluster = cluster
         self.name = name or f"l{len(cluster.loads)}"
         self.errors_path = cluster.directory / f"load-{self.name}.err"

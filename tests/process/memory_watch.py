@@ -12,6 +12,7 @@ class MemoryWatch(threading.Thread):
     """The list of nodes may grow, and nodes may restart. A sanitizer multiplies private memory, so leave that out under one."""
 
     def __init__(self, nodes, every=0.1, is_shared_only=False):
+        harness.require_real_time("memory")
         super().__init__(daemon=True)
         self.peaks, self.ended = collections.Counter(), threading.Event()
         self._nodes, self._every = nodes, every

@@ -15,6 +15,8 @@ from harness import await_event, long_or_short
 from monitoring import program
 from support.applications import WAYS, provide
 
+pytestmark = pytest.mark.real_time("programs")
+
 # The other tests with one primary have the default placement rule.
 SETUPS = {"one primary": (WAYS, {"writers": "primary", "colocate": "none"}),
           "cluster mode": (["cluster"], {"writers": "primary", "cluster_enabled": "yes"})}

@@ -492,6 +492,7 @@ def in_s3(server, **settings):
     return archived("s3://backup/node/7", archive_endpoint=f"http://127.0.0.1:{server.port}", **settings)
 
 
+@pytest.mark.real_time("programs")
 def test_s3(s3, make_cluster, archive):
     """There and back, while the store goes and comes back."""
     cluster = make_cluster(shards=2, enable_debug_command="yes", environment=KEYS, **in_s3(s3))
@@ -509,6 +510,7 @@ def test_s3(s3, make_cluster, archive):
     assert digest(restored) == digest(cluster)
 
 
+@pytest.mark.real_time("programs")
 def test_s3_credentials(s3, make_cluster, archive, tmp_path):
     """From a file, which is looked at again; a wrong one is told of in words."""
     credentials = tmp_path / "credentials"
@@ -662,6 +664,7 @@ class Victim:
         await_event("checkpoints are copied", self.has_checkpoints, 120)
 
 
+@pytest.mark.real_time("races")
 def test_faults_at_random(make_cluster, archive):
     """Whatever the store holds at any moment is a state that the server had, and in the end its last one. Archivers
     mostly wait after a fault, so several suffer side by side. The seed fixes writes and faults, not their times."""

@@ -153,6 +153,7 @@ class Market:
             assert boss.lrange(key, 0, -1) == ["left"]
 
 
+@pytest.mark.real_time("races")
 def test_kill_9_of_workers(make_cluster):
     rng = seeded()
     cluster = make_cluster(shards=SHARDS, proxies=2)
@@ -178,6 +179,7 @@ def test_restarts_of_workers(make_cluster):
     market.stop()
 
 
+@pytest.mark.real_time("races")
 def test_kill_9_of_proxies(make_cluster):
     """Who waits at a proxy that dies takes nothing afterwards, and nothing comes twice."""
     rng = seeded()

@@ -10,6 +10,8 @@ import redis
 import harness
 from harness import await_event, receive_line, resp
 
+pytestmark = pytest.mark.real_time("cpu")
+
 FOREVER = "while true do end"
 LIBRARY = f"#!lua name=lib\nredis.register_function('forever', function() {FOREVER} end)"
 ABORTED = b"-EXECABORT Transaction discarded because of: BUSY"

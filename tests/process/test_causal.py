@@ -76,6 +76,7 @@ class JobQueue:
             client.result()
 
 
+@pytest.mark.real_time("races")
 def test_whoever_sees_the_queue_entry_finds_the_job(make_mesh):
     a, b, c = mesh = make_mesh([2, 3, 4], relayed=True, consistency="causal")
     assert len(set(c.shards_of("todo", "seen", "left", "right"))) > 2

@@ -4,6 +4,8 @@ import signal
 
 import pytest
 
+pytestmark = pytest.mark.real_time("races")
+
 PLANTS = {
     "lost-incr": "lost",
     "double-incr": "doubled",

@@ -64,6 +64,7 @@ def test_libraries_come_back_from_the_log(make_cluster):
     assert len(cluster.client().function_list()) == 1
 
 
+@pytest.mark.real_time("races")
 def test_data_that_changes_while_it_is_saved(make_cluster):
     """The file follows what is written behind the cursor."""
     cluster = make_cluster(shards=2, enable_debug_command="yes", checkpoint_rate="10kb", **logged())
@@ -90,6 +91,7 @@ def test_data_that_changes_while_it_is_saved(make_cluster):
     assert "loaded the checkpoint" in cluster.log()
 
 
+@pytest.mark.real_time("races")
 @pytest.mark.parametrize("mode", ["always", "everysec"])
 def test_workers_killed_while_they_save(make_cluster, mode):
     rng = seeded()
@@ -110,6 +112,7 @@ def test_workers_killed_while_they_save(make_cluster, mode):
     assert digest(cluster) == before
 
 
+@pytest.mark.real_time("races")
 def test_the_end_of_everything_while_it_saves(make_cluster):
     """SIGKILL to all processes at once: no answered INCR is missing, whatever became of the checkpoint."""
     rng = seeded()
@@ -225,6 +228,7 @@ def crash_next_worker_in_replay(cluster):
         done.result()
 
 
+@pytest.mark.real_time("ptrace")
 def test_what_ends_two_workers_is_not_tried_again(make_cluster, tmp_path):
     """They die while they apply the same frame: the shard is held, until its operator has it tried once more."""
     programs = install(tmp_path / "programs")

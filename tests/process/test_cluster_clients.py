@@ -20,6 +20,8 @@ from prerequisites import npm_install
 from slots import TAGS, await_settled, connect, primaries
 from wire import Closed
 
+pytestmark = pytest.mark.real_time("programs")
+
 COUNTED = TAGS[::long_or_short(2, 8)]
 BALLAST_PER_PARTITION = long_or_short(1000, 2)
 

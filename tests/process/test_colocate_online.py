@@ -92,6 +92,7 @@ def test_it_gives_up_if_every_copy_is_outdated(make_cluster):
     assert call("GET", "q:1") == b"1"
 
 
+@pytest.mark.real_time("races")
 def test_histories_through_changes(make_cluster):
     node = make_cluster(shards=4, proxies=2, **logged())
     workload = Workload(node, seeded())
@@ -105,6 +106,7 @@ def test_histories_through_changes(make_cluster):
     assert not violations, "\n".join(violations[:5])
 
 
+@pytest.mark.real_time("ptrace")
 @pytest.mark.parametrize("failure", ["power", "systemd", "systemd-cache"])
 def test_a_kill_at_each_step(request, make_cluster, tmp_path, failure):
     if failure == "power":
@@ -134,6 +136,7 @@ def test_a_kill_at_each_step(request, make_cluster, tmp_path, failure):
     assert "rewriting it" not in node.log() and node.stop() == 0
 
 
+@pytest.mark.real_time("ptrace")
 def test_kept_memory_follows_the_wal_after_a_kill_within_the_commit(request, make_cluster, tmp_path):
     """Undoing the exchange gives the state just before it. Both sets have two shards, so only the rule tells them apart."""
     systemd = manager.Manager(tmp_path / "notify", 1024)

@@ -33,6 +33,7 @@ def give_up(connect, kind, request, watcher):
         await_event("they do not count", lambda: watcher.info("clients")["connected_clients"] == 1)
 
 
+@pytest.mark.real_time("network")
 @pytest.mark.parametrize("kind, request_", [
     ("tcp", resp("INCR", STALLED)),
     ("tls", resp("INCR", STALLED) + resp("QUIT")),
@@ -63,6 +64,7 @@ def test_a_paused_command_of_a_client_that_left_does_not_run(make_listening):
     assert watcher.incr("k") == 1
 
 
+@pytest.mark.real_time("kernel")
 @pytest.mark.parametrize("proxies", [1, 2])
 def test_the_open_file_limit_lowers_maxclients(make_listening, proxies):
     node, connect = make_listening(proxies=proxies, rlimits={resource.RLIMIT_NOFILE: 160})

@@ -62,6 +62,7 @@ def refusing(number, error, argument=None):
     return install
 
 
+@pytest.mark.real_time("kernel")
 @pytest.mark.skipif(platform.machine() != "x86_64", reason="the numbers of the system calls are x86-64's")
 @pytest.mark.parametrize("name, install", [
     ("close_range", refusing(436, errno.ENOSYS)), ("pidfd_open", refusing(434, errno.EPERM)),

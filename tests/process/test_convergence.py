@@ -9,6 +9,7 @@ from harness import await_event
 from support.random_writes import Workload
 
 
+@pytest.mark.real_time("races")
 @pytest.mark.parametrize("shards", harness.long_or_short([[1, 2, 4], [1, 2, 3, 1, 2]], [[1, 2, 4]]),
                          ids=lambda shards: f"{len(shards)} nodes")
 def test_partitions_and_kills_of_every_role(make_mesh, shards):
@@ -35,6 +36,7 @@ def test_partitions_and_kills_of_every_role(make_mesh, shards):
     assert conflicts, "no writes were concurrent"
 
 
+@pytest.mark.real_time("races")
 def test_killed_node_sends_its_unreplicated_writes_after_recovery(make_mesh):
     a, b, c = mesh = make_mesh([2, 1, 3], relayed=True)
     with Workload(mesh) as load:

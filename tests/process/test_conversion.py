@@ -18,6 +18,7 @@ def pair(make_mesh):
     return Pair(make_mesh)
 
 
+@pytest.mark.real_time("cpu")
 def test_more_data_than_a_wal_file_holds(pair):
     node = pair.node.start()
     for batch in range(30):
@@ -27,6 +28,7 @@ def test_more_data_than_a_wal_file_holds(pair):
     assert max(path.stat().st_size for path in node.directory.glob("wal/*/*.log")) < (64 + 17) * MB  # a file, and the buffer
 
 
+@pytest.mark.real_time("cpu")
 def test_a_killed_worker_converts_again(pair):
     pair.fill(6 * MB, 400_000)
     pair.convert_half()
@@ -35,6 +37,7 @@ def test_a_killed_worker_converts_again(pair):
     pair.check_member()
 
 
+@pytest.mark.real_time("cpu")
 @pytest.mark.parametrize("is_undone, shards", [(False, 2), (False, 3), (True, 2), (True, 1)])
 def test_a_half_converted_directory_opens(pair, is_undone, shards):
     pair.fill(6 * MB, 400_000)
@@ -46,6 +49,7 @@ def test_a_half_converted_directory_opens(pair, is_undone, shards):
     pair.check_member()
 
 
+@pytest.mark.real_time("cpu")
 @pytest.mark.parametrize("memory", ["lost", "kept", "kept throughout"])
 def test_a_shutdown_interrupts_the_conversion(pair, tmp_path, request, memory):
     node = pair.node
@@ -66,6 +70,7 @@ def test_a_shutdown_interrupts_the_conversion(pair, tmp_path, request, memory):
     assert node.stop() == 0
 
 
+@pytest.mark.real_time("cpu")
 def test_metadata_that_does_not_fit_ends_the_conversion(pair):
     pair.fill(40 * MB, 2_000_000)
     pair.as_member(node_memory="64mb")

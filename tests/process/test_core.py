@@ -9,6 +9,8 @@ import harness
 import pytest
 from harness import await_event, descriptors, long_or_short
 
+pytestmark = pytest.mark.real_time("kernel")
+
 CORE_MAX = 64 << 20
 
 

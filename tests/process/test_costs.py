@@ -84,6 +84,7 @@ def counted_programs(directory):
     return directory
 
 
+@pytest.mark.real_time("programs")
 def test_instructions_per_request(make_cluster, tmp_path):
     if not shutil.which("valgrind"):
         unavailable("valgrind is not installed")

@@ -1,9 +1,13 @@
 """Wake-ups of a primary and its replicas. Load on the machine can only lower these counts, or delay the state that they are awaited in."""
 import time
 
+import pytest
+
 from harness import await_event
 from support.failover import primary_of
 from support.wakeups import wakeups, write_steadily
+
+pytestmark = pytest.mark.real_time("cpu")
 
 
 def rates(nodes, role, action):

@@ -103,6 +103,7 @@ def test_a_forbidden_system_call_is_never_verified(make_cluster):
     assert crash(node, sig=signal.SIGSYS) == "cold"
 
 
+@pytest.mark.real_time("ptrace")
 @pytest.mark.parametrize("number", range(long_or_short(40, 2)))
 def test_verify_in_the_middle_of_a_request(make_cluster, number):
     node = make_cluster(shards=2, proxies=2, appendonly=("no", "yes")[number % 2], worker_crash="verify",
@@ -117,6 +118,7 @@ def test_verify_in_the_middle_of_a_request(make_cluster, number):
     load.stop_clean()
 
 
+@pytest.mark.real_time("ptrace")
 @pytest.mark.parametrize("is_script", [False, True])
 def test_the_quarantine_recognizes_a_request_by_its_part_on_another_shard(make_cluster, is_script):
     node = make_cluster(shards=2, appendonly="no", worker_crash="verify", **OPTIONS)
@@ -132,6 +134,7 @@ def test_the_quarantine_recognizes_a_request_by_its_part_on_another_shard(make_c
     await_event("it is refused", lambda: call(node, *request).startswith("QUARANTINED"))
 
 
+@pytest.mark.real_time("ptrace")
 @pytest.mark.parametrize("setting", ["reload", "verify"])
 def test_a_crash_leaves_no_half_of_a_split_write(make_cluster, setting):
     node = make_cluster(shards=2, appendonly="yes", worker_crash=setting, shard_timeout_ms=0, **OPTIONS)
@@ -188,6 +191,7 @@ def losses(node):
     return [str(c) for c in node.status()["conditions"] if c["condition"] == "data_lost"]
 
 
+@pytest.mark.real_time("ptrace")
 @pytest.mark.parametrize("remedy", ["restart the worker", "restart the server"])
 def test_two_crashes_leave_no_half_of_a_split_write(make_cluster, tmp_path, remedy):
     node, keys, error = crash_twice_in_a_part(make_cluster, tmp_path)
@@ -221,6 +225,7 @@ def test_no_count_leaves_out_a_shard_that_is_down(make_cluster):
     assert call(node, "DBSIZE") == 2
 
 
+@pytest.mark.real_time("ptrace")
 def test_health_reports_the_part_that_recover_truncate_gives_up(make_cluster, tmp_path):
     node, keys, error = crash_twice_in_a_part(make_cluster, tmp_path, recover="truncate")
     assert "crashed twice" in error
@@ -230,6 +235,7 @@ def test_health_reports_the_part_that_recover_truncate_gives_up(make_cluster, tm
     assert losses(node) == []
 
 
+@pytest.mark.real_time("ptrace")
 def test_a_successor_does_not_wait_for_the_core_dump(make_cluster):
     """A tracer holds the dumping thread before it exits, as a slow dump would."""
     seize, resume, stop_at_exit, any_thread = 0x4206, 7, 0x40, 0x40000000
@@ -423,6 +429,7 @@ def test_peers_refuse_the_request_that_crashed_a_node(make_mesh):
     assert not is_quarantined(third)
 
 
+@pytest.mark.real_time("cpu")
 def test_a_signal_from_outside_blames_no_request(make_mesh):
     first, second = make_mesh([1, 1], busy_reply_threshold=10, **OPTIONS)
     first.expect_errors(*CRASH)

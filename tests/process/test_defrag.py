@@ -89,6 +89,7 @@ def test_full_cache_accepts_values_of_changing_sizes(make_cluster, policy):
     assert info["evicted_keys"] > 0 and info["used_memory_dataset"] > 48 * MIB
 
 
+@pytest.mark.real_time("races")
 def test_kills_direct_reads_and_checkpoints_during_a_pass(make_cluster):
     cluster = make_cluster(shards=1, appendonly="yes", enable_debug_command="yes", **SLOW)
     client = cluster.client()

@@ -101,6 +101,7 @@ def test_a_delegated_command_and_its_error_count_once(make_cluster):
     assert b"errorstat_WRONGTYPE:count=1" in call(wire, "INFO", "errorstats").split()
 
 
+@pytest.mark.real_time("cpu")
 def test_a_slow_delegated_command_is_logged(make_cluster):
     _, (a, *_), (b, *_), wire, other, lead = two_shards(make_cluster, slowlog_log_slower_than=200)
     call(other, "SADD", a, *map(str, range(30000)))
@@ -163,6 +164,7 @@ def moving(wire, keys):
     assert {key: call(wire, "LRANGE", key, "0", "-1") for key in lists} == lists
 
 
+@pytest.mark.real_time("races")
 @pytest.mark.parametrize("settings", [{}, logged("always")], ids=["default", "always"])
 def test_moves_lose_nothing_while_workers_are_killed(make_cluster, settings):
     cluster, first, second, wire, _, _ = two_shards(make_cluster, **settings)

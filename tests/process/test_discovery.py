@@ -106,6 +106,7 @@ def haproxy(mesh, directory):
             process.kill()
 
 
+@pytest.mark.real_time("programs")
 def test_clients_follow_a_handover_and_a_failover(make, tmp_path):
     mesh = make(3, "admin_port")
     first = await_primary(mesh)
@@ -207,6 +208,7 @@ def test_primary_passes_the_check_during_planned_restarts(make):
     await_event("/primary is 503", lambda: monitoring.request(primary, "/primary")[0] == 503, every=0.02)
 
 
+@pytest.mark.real_time("network")
 def test_relay_passes_on_everything_and_survives_restarts(make):
     mesh = make(2, maxclients=40)
     primary = await_primary(mesh)
@@ -298,6 +300,7 @@ def test_relay_loses_no_reply_in_planned_changes(make):
     assert replies == list(range(1, len(replies) + 1))
 
 
+@pytest.mark.real_time("network")
 def test_relay_resets_its_connection_to_a_silent_primary(make):
     """After a plain close the kernel keeps the connection, and delivers its requests whenever it can."""
     mesh = make(3)
@@ -445,10 +448,12 @@ def run_in_namespace(check, directory):
                    env={**os.environ, "PYTHONPATH": str(harness.TOP / "tests")})
 
 
+@pytest.mark.real_time("network")
 def test_remote_clients_stay_remote(tmp_path):
     run_in_namespace(check_remote_clients, tmp_path)
 
 
+@pytest.mark.real_time("network")
 def test_short_connections_do_not_use_up_the_local_ports(tmp_path):
     run_in_namespace(check_short_connections, tmp_path)
 

@@ -4,6 +4,8 @@ import os
 import signal
 import time
 
+import pytest
+
 from harness import children_of, long_or_short, seeded
 from support.wal import LIBRARY, digest, fill, logged, newest_with_frames
 
@@ -42,6 +44,7 @@ def test_another_number_of_shards(make_cluster):
     assert not (cluster.directory / "wal.new").exists()
 
 
+@pytest.mark.real_time("races")
 def test_an_end_while_the_data_is_divided(make_cluster):
     """Whatever the moment, the next start finds everything, with the old number or the new one."""
     rng = seeded()

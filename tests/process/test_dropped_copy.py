@@ -3,6 +3,8 @@ import os
 import re
 import signal
 
+import pytest
+
 from harness import await_event, resp
 from support import state_sync
 from support.archives import now_ms, restore, state
@@ -72,6 +74,7 @@ def test_backups_of_a_strong_replica_fail_while_it_has_made_room(make_mesh, make
         assert node.client().llen("jobs") == STRONG_JOBS
 
 
+@pytest.mark.real_time("cpu")
 def test_backups_fail_during_a_merge_in_place_which_ends_without_the_source(make_mesh, tmp_path):
     mesh = make_archived(make_mesh, [1, 1], writers="primary", failover_quorum=1, **{**state_sync.TIGHT, "node_memory": "90mb"}).start()
     serving_primary(mesh).redis.config_set("node-memory", "512mb")

@@ -97,6 +97,7 @@ def test_replies_outlast_a_shutdown(make_listening):
     assert "silent connections that had recent replies" in node.log()
 
 
+@pytest.mark.real_time("programs")
 def test_redis_gives_a_silent_consumer_no_time_at_a_shutdown(tmp_path):
     """It loses popped jobs there even if it reads to the end."""
     port = harness.free_port()
@@ -194,17 +195,20 @@ def check_pipeline_runs(admin, connect):
         assert admin.lrange("done", 0, -1) == [str(n + 1) for n in range(100)] and not admin.exists("after")
 
 
+@pytest.mark.real_time("network")
 @pytest.mark.parametrize("kind", ["tcp", "tls", "unix"])
 def test_commands_outlast_their_sender(make_listening, kind):
     node, connect = make_listening(shards=4)
     check_pipeline_runs(node.client(), lambda: connect(kind))
 
 
+@pytest.mark.real_time("network")
 def test_commands_outlast_a_sender_on_primary_port(make_mesh):
     node = await_primary(start(make_mesh([4], start=False, writers="primary")))
     check_pipeline_runs(node.redis, lambda: connect_to(node, "primary_port"))
 
 
+@pytest.mark.real_time("network")
 @pytest.mark.parametrize("kind", ["tcp", "tls", "unix"])
 def test_input_in_the_socket_outlasts_a_failed_write(make_listening, kind):
     node, connect = make_listening()
@@ -241,6 +245,7 @@ def check_job_stays(node, stall, commands, leave=socket.socket.close):
     admin.connection_pool.disconnect()
 
 
+@pytest.mark.real_time("network")
 @pytest.mark.parametrize("leave", [socket.socket.close, reset])
 @pytest.mark.parametrize("keys", [[STALLED], [STALLED, "a"]])
 def test_a_pop_takes_no_job_that_came_after_its_client_left(make_cluster, leave, keys):
@@ -249,6 +254,7 @@ def test_a_pop_takes_no_job_that_came_after_its_client_left(make_cluster, leave,
     check_job_stays(node, stopped_worker(node), [("BRPOP", *keys, 0)], leave)
 
 
+@pytest.mark.real_time("network")
 @pytest.mark.parametrize("leave", [socket.socket.close, reset])
 def test_a_pop_behind_a_slow_command_takes_no_job_for_a_client_that_left(make_cluster, leave):
     node = make_cluster()
@@ -269,6 +275,7 @@ def test_a_pop_in_an_outage_takes_no_job_for_a_client_that_left(make_cluster, tm
     check_job_stays(outage.cluster, stall(), [("BRPOP", STALLED, "a", 0)])
 
 
+@pytest.mark.real_time("network")
 def test_a_retried_pop_takes_no_job_for_a_client_that_left(make_cluster):
     """The proxy sees an element, but a rival's request is first in the ring."""
     node = make_cluster()
@@ -286,6 +293,7 @@ def test_a_retried_pop_takes_no_job_for_a_client_that_left(make_cluster):
     check_job_stays(node, stall(), [("BRPOP", STALLED, "a", 0)])
 
 
+@pytest.mark.real_time("network")
 def test_a_late_pop_serves_a_client_that_stays_or_has_pushed(make_cluster):
     node = make_cluster()
     admin, stays, half_closed = node.client(), node.connect(), node.connect()
@@ -298,6 +306,7 @@ def test_a_late_pop_serves_a_client_that_stays_or_has_pushed(make_cluster):
     assert receive(half_closed, lambda data: False) == b":1\r\n" + resp("{b}own", "job")
 
 
+@pytest.mark.real_time("network")
 @pytest.mark.parametrize("leave", [socket.socket.close, reset])
 @pytest.mark.parametrize("is_blocked", [True, False])
 def test_a_push_on_another_proxy_does_not_pass_the_end_of_a_pop(make_cluster, leave, is_blocked):
@@ -335,6 +344,7 @@ def empty_the_queues(admin, push):
         call(admin, "XGROUP", "CREATE", key, "g", "$", "MKSTREAM")
 
 
+@pytest.mark.real_time("network")
 @pytest.mark.parametrize("leave", [socket.socket.close, reset])
 def test_a_pop_takes_no_job_before_its_proxy_has_seen_the_close(make_cluster, leave):
     node = make_cluster(proxies=2)
@@ -351,6 +361,7 @@ def test_a_pop_takes_no_job_before_its_proxy_has_seen_the_close(make_cluster, le
         assert has_job(producer, push), pop
 
 
+@pytest.mark.real_time("network")
 @pytest.mark.parametrize("is_there", [True, False])
 def test_a_delayed_pop_of_a_half_closed_client_takes_only_an_earlier_job(make_cluster, is_there):
     """The pop is still in the socket, behind a command that suspends the client."""
@@ -373,6 +384,7 @@ def test_a_delayed_pop_of_a_half_closed_client_takes_only_an_earlier_job(make_cl
         assert (b"job" in replies, b"after" in replies, not has_job(admin, push)) == (is_there,) * 3, pop
 
 
+@pytest.mark.real_time("network")
 def test_a_half_closed_pipeline_pops_all_that_it_has_pushed(make_cluster):
     keys, client = [f"{{b}}{number}" for number in range(600)], make_cluster().connect()
     client.sendall(b"".join([resp("RPUSH", key, "job") for key in keys] + [resp("BLPOP", key, 0) for key in keys]))

@@ -80,6 +80,7 @@ def on_a_busy_cpu(*workers):
             other.wait()
 
 
+@pytest.mark.real_time("kernel")
 def test_a_worker_suspends_sched_batch_while_others_occupy_its_cpu(make_cluster):
     node = make_cluster(shards=1)
     client, worker = node.client(), node.pid("worker", 0)
@@ -88,6 +89,7 @@ def test_a_worker_suspends_sched_batch_while_others_occupy_its_cpu(make_cluster)
     await_event("it has SCHED_BATCH again", lambda: os.sched_getscheduler(worker) == os.SCHED_BATCH)
 
 
+@pytest.mark.real_time("cpu")
 def test_workers_suspend_sched_batch_during_a_cross_shard_script(make_cluster):
     node = make_cluster(shards=2, busy_reply_threshold=100)
     workers = [node.pid("worker", shard) for shard in (0, 1)]

@@ -207,6 +207,7 @@ def test_only_the_operator_gives_up_parts_that_end_workers_at_a_step(make_node, 
     assert node.cluster.log().count("is LOST: workers died") >= 2
 
 
+@pytest.mark.real_time("memory")
 def test_an_export_redoes_a_part_without_loading_its_shard_into_memory(make_node):
     node = make_node()
     for key in node.there[1:]:
@@ -224,6 +225,7 @@ def test_an_export_redoes_a_part_without_loading_its_shard_into_memory(make_node
     assert export.returncode == 0 and max(kib) < 20 << 10
 
 
+@pytest.mark.real_time("cpu")
 @pytest.mark.parametrize("way", ["start", "divide", "export"])
 def test_all_kinds_of_parts(make_node, make_cluster, tmp_path, way):
     """Behind a script that never ends, and from several proxies."""
@@ -407,6 +409,7 @@ class Pair(threading.Thread):
                     self.answered = count
 
 
+@pytest.mark.real_time("races")
 def test_at_random(make_node):
     """Four shards work together in all pairs, and make checkpoints. Some are stopped or held, and may come back."""
     rng = seeded()

@@ -122,6 +122,7 @@ SHAPES = {
 }
 
 
+@pytest.mark.real_time("kernel")
 @pytest.mark.parametrize("shape, appendonly, policy", [("family", "no", "allkeys-lru"), ("hash", "yes", "noeviction"),
                                                        ("list", "no", "noeviction"), ("string", "yes", "allkeys-lru")])
 def test_a_node_just_below_its_limit(make_node, tmp_path, shape, appendonly, policy):
@@ -164,6 +165,7 @@ def test_a_value_that_is_mapped_from_disk_counts_for_nothing(make_mesh, shape):
 
 # ---- rewrites at startup ----
 
+@pytest.mark.real_time("memory")
 @pytest.mark.parametrize("shape, change", [("family", {"shards": 2}), ("list", {"colocate": "k=moved"})], ids=["reshard", "colocate"])
 def test_a_rewrite_holds_little_data_in_memory(make_mesh, shape, change):
     limit = long_or_short(1024, 80) * MIB

@@ -116,6 +116,7 @@ def has_wal_file(pid):
     return any(name.endswith(".log") for name in descriptors(pid).values())
 
 
+@pytest.mark.real_time("kernel")
 def test_a_worker_with_a_thread_in_disk_wait_is_replaced(freeze, make_cluster, tmp_path):
     """The kernel does not end such a thread, unlike one that sleeps in stalled_disk.c."""
     node = make_cluster(appendonly="yes", logfile=tmp_path / "node0/log", worker_stall_ms=600000)
@@ -273,6 +274,7 @@ def file_operations(trace):
             yield line
 
 
+@pytest.mark.real_time("ptrace")
 def test_the_event_loop_does_no_file_operation(make_cluster, tmp_path):
     """Add a step here for each new feature of the supervisor that uses a file."""
     acl, log = tmp_path / "users.acl", tmp_path / "server.log"
@@ -302,6 +304,7 @@ def test_the_event_loop_does_no_file_operation(make_cluster, tmp_path):
     assert list(file_operations(tmp_path / "trace")) == []
 
 
+@pytest.mark.real_time("ptrace")
 def test_the_event_loop_of_a_member_does_no_file_operation(make_mesh, tmp_path):
     _, node = make_mesh([1, 1])
     with traced(node.process.pid, tmp_path / "trace"):
@@ -338,6 +341,7 @@ def test_an_export_has_the_writes_that_the_disk_lacks(disk, make_cluster, tmp_pa
     assert client.save()
 
 
+@pytest.mark.real_time("kernel")
 def test_an_export_goes_before_a_checkpoint(disk, make_cluster, tmp_path):
     node = disk.start(shards=1, appendonly="yes", checkpoint_rate="20kb")
     client = node.client()
@@ -371,6 +375,7 @@ def test_an_export_does_not_wait_for_held_replies(disk, make_cluster, tmp_path):
     assert load(make_cluster, tmp_path / "0.rdb").get("a") == KEYS["a"]
 
 
+@pytest.mark.real_time("kernel")
 def test_sync_uses_the_temporary_directory_if_memory_is_short(disk, make_cluster, tmp_path):
     node = disk.start(appendonly="yes", node_memory="128mb", checkpoint_rate=0)
     client = node.client()

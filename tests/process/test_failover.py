@@ -110,6 +110,7 @@ def begin_slow_lock(node, link):
     await_event("the script runs", lambda: "the script has begun" in node.log(), every=0.02)
 
 
+@pytest.mark.real_time("cpu")
 def test_a_shutdown_waits_for_a_slow_script(make_mesh):
     mesh = make_mesh([1, 1], writers="primary", failover_quorum=1, shutdown_timeout=60, busy_reply_threshold=600000)
     new = primary_of(mesh)
@@ -127,6 +128,7 @@ def test_a_shutdown_waits_for_a_slow_script(make_mesh):
     assert "could not complete a handover" not in old.log()
 
 
+@pytest.mark.real_time("cpu")
 def test_a_script_that_outlasts_its_primary_is_undone(make_mesh):
     mesh = make_mesh([1, 1, 1], relayed=True, writers="primary", busy_reply_threshold=600000)
     old = primary_of(mesh)
@@ -181,6 +183,7 @@ def test_a_former_primarys_finished_jobs_do_not_reappear(make_mesh, consistency,
         assert worker.read_response() == ["jobs", "waiting"]
 
 
+@pytest.mark.real_time("races")
 def test_failover_and_quorum(make_mesh):
     mesh = make_mesh([1, 1, 1], relayed=True, writers="primary", start=False)
     for node in mesh:

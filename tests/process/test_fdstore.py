@@ -86,6 +86,7 @@ def test_only_a_complete_load_is_taken_over(service):
     assert cluster.status()["took_over"] and cluster.client().get("whole") == "newer"
 
 
+@pytest.mark.real_time("races")
 def test_killed_tree_comes_back_warm(service):
     """Ten times SIGKILL to everything under load: no connection is refused, nothing acknowledged is lost,
     nothing is done twice, no MSET is half there."""
@@ -138,6 +139,7 @@ def test_the_wal_is_written_less_often_where_its_buffer_is_kept(service):
     assert client.execute_command("WAITAOF", 1, 0, 0)[0] == 1
 
 
+@pytest.mark.real_time("races")
 def test_killed_supervisor_comes_back_warm(service):
     """SIGKILL to the supervisor alone; its successor starts at once and waits for the roles to end."""
     cluster = service(shards=2, proxies=2)
@@ -170,6 +172,7 @@ def test_restart_in_order_is_warm(service):
     assert client.dbsize() == 1001 and client.info()["run_id"] != run_id
 
 
+@pytest.mark.real_time("races")
 def test_killed_again_and_again_while_it_starts(service):
     """At any moment of a start the memory says what is true."""
     rng = make_rng()
@@ -207,6 +210,7 @@ def test_killed_while_it_starts_for_the_first_time(service):
         assert cluster.client().get("k") == "v"
 
 
+@pytest.mark.real_time("ptrace")
 def test_tree_killed_in_the_middle_of_a_publication(service):
     """The dead proxy's open operation is void on every shard, though nobody saw the death."""
     rng = make_rng()
@@ -232,6 +236,7 @@ def is_sleeping(pid):
         return f.read().split()[0] in ("35", "230")  # nanosleep, clock_nanosleep
 
 
+@pytest.mark.real_time("kernel")
 def test_old_worker_keeps_the_next_supervisor_waiting(service):
     """No second writer, even if nobody has killed the first one."""
     cluster = service(shards=2, proxies=1, enable_debug_command="yes")
@@ -454,6 +459,7 @@ def test_damaged_store(service):
     cluster.start_again()
 
 
+@pytest.mark.real_time("kernel")
 def test_manager_that_hangs_at_the_start(service):
     """The node starts all the same, and says what that means; the next start is empty, loudly."""
     cluster = service(shards=2, proxies=1)

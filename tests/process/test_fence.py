@@ -201,6 +201,7 @@ def sent_again(cluster):
                if name.startswith("proxy") and isinstance(proxy, dict))
 
 
+@pytest.mark.real_time("races")
 def test_kill_9_of_workers(make_cluster):
     rng = seeded()
     cluster = make_cluster(shards=SHARDS, proxies=2)
@@ -216,6 +217,7 @@ def test_kill_9_of_workers(make_cluster):
     assert all(cluster.shard_info(s)["starts_cold"] == 0 for s in range(SHARDS))
 
 
+@pytest.mark.real_time("races")
 def test_kill_9_of_proxies(make_cluster):
     """What a dead proxy had published is run as a whole or not at all."""
     rng = seeded()
@@ -253,6 +255,7 @@ def test_a_stopped_worker_holds_the_others_for_a_moment_only(make_cluster):
     assert client.lrange(b, 0, -1) == answers
 
 
+@pytest.mark.real_time("cpu")
 def test_a_participant_does_not_evict_while_its_arena_may_be_read(make_cluster):
     """Its successor inherits the state READY, on a node that has meanwhile exceeded maxmemory."""
     cluster = make_cluster(shards=SHARDS, proxies=1, maxmemory="20mb", maxmemory_policy="volatile-lru", busy_reply_threshold=1)

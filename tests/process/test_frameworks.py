@@ -22,6 +22,7 @@ def environment():
     return {"PATH": path, "NO_COLOR": "1"}  # without the variables that make LangChain send traces
 
 
+@pytest.mark.real_time("programs")
 @pytest.mark.parametrize("suite, count", [("checkpoints", 718), ("stores", 5)])
 def test_suite(make_cluster, environment, tmp_path, suite, count):
     node, directory = make_cluster(3, 2), tmp_path / suite

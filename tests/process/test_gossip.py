@@ -143,6 +143,7 @@ def private_memory(pid):
                     yield os.pread(memory.fileno(), end - begin, begin)
 
 
+@pytest.mark.real_time("sandbox")
 def test_secret_and_data_stay_private(make_mesh):
     a, _ = mesh = make_mesh([1, 1], relayed=True)
     traffic = bytearray()
@@ -344,6 +345,7 @@ def consecutive_ports(count):
     return ports[-count:]
 
 
+@pytest.mark.real_time("programs")
 def test_run_cluster(tmp_path):
     ports = consecutive_ports(6)
     command = [harness.TOP / "scripts/run-cluster", "--cluster", "3", "--dir", tmp_path, f"--port={ports[0]}",
@@ -367,6 +369,7 @@ def test_run_cluster(tmp_path):
     assert done.returncode == 75 and "address in use" in done.stderr
 
 
+@pytest.mark.real_time("programs")
 def test_run_cluster_prints_the_ways_to_the_primary(tmp_path):
     names, ports = ("port", "peer-port", "sentinel-port", "primary-port", "admin-port"), consecutive_ports(10)
     command = [harness.TOP / "scripts/run-cluster", "--cluster", "2", "--dir", tmp_path, "--shards", "1",
@@ -384,6 +387,7 @@ def test_run_cluster_prints_the_ways_to_the_primary(tmp_path):
     assert "primary" in probe and "is the primary, in epoch" in failover
 
 
+@pytest.mark.real_time("memory")
 @pytest.mark.parametrize("writers", harness.long_or_short(["any", "primary"], ["primary"]))
 def test_a_member_runs_in_128_mib(make_mesh, writers):
     mesh = make_mesh([2, 2], node_memory="128mb", maxmemory="96mb", writers=writers)

@@ -223,6 +223,7 @@ def test_pipelined_randomkey_finds_the_keys_of_all_shards(make_cluster):
     assert set(replies[len(keys):-2]) == {key.encode() for key in keys} and replies[-1] is None
 
 
+@pytest.mark.real_time("cpu")
 def test_earlier_replies_do_not_wait_for_an_endless_script(make_cluster):
     _, keys, wire, other = start(make_cluster, busy_reply_threshold=100)
     pipeline(wire, push(keys[0], 1), ("FCALL", "spin", "1", keys[1]), push(keys[0], 2))
@@ -327,6 +328,7 @@ def writers_of(cluster, wires):
             for i, wire in enumerate(wires)]
 
 
+@pytest.mark.real_time("races")
 @pytest.mark.parametrize("settings", [{}, logged("always")], ids=["default", "always"])
 def test_each_command_runs_once_and_in_order_while_workers_are_killed(make_cluster, settings):
     cluster, _, *wires = start(make_cluster, **settings)
@@ -337,6 +339,7 @@ def test_each_command_runs_once_and_in_order_while_workers_are_killed(make_clust
     assert all([writer.is_in_order(cluster) for writer in writers])
 
 
+@pytest.mark.real_time("races")
 def test_each_command_runs_once_and_in_order_through_restarts_and_upgrades(make_cluster):
     cluster, _, *wires = start(make_cluster, restart_deadline_ms=600000, shutdown_deadline_ms=600000)
     writers = writers_of(cluster, wires)
@@ -348,6 +351,7 @@ def test_each_command_runs_once_and_in_order_through_restarts_and_upgrades(make_
     assert all([writer.is_in_order(cluster) for writer in writers])
 
 
+@pytest.mark.real_time("races")
 def test_a_killed_proxy_leaves_a_prefix_of_each_pipeline(make_cluster):
     cluster, *_ = start(make_cluster)
     for _ in range(long_or_short(40, 3)):
@@ -358,6 +362,7 @@ def test_a_killed_proxy_leaves_a_prefix_of_each_pipeline(make_cluster):
         assert all([writer.is_in_order(cluster) for writer in writers])
 
 
+@pytest.mark.real_time("races")
 def test_answered_members_survive_a_power_failure(make_cluster, tmp_path):
     disk = Disk(tmp_path / "node0", seeded())
     cluster, *_ = start(make_cluster, environment=disk.environment, **logged("always"))

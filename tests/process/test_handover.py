@@ -191,6 +191,7 @@ def test_deadlines_are_not_extended(make_cluster):
     assert waiters[0].read() == [b"a", b"v"]
 
 
+@pytest.mark.real_time("network")
 def test_unread_input_and_unsent_output(make_cluster):
     cluster = make_cluster()
     admin, slow = wire(cluster), wire(cluster)
@@ -275,6 +276,7 @@ def test_client_commands_reach_across_a_handover(make_gated):
     assert is_closed(near[0]) and is_closed(far[0])
 
 
+@pytest.mark.real_time("network")
 def test_a_blocked_client_that_leaves_between_two_processes_takes_no_element(make_gated):
     cluster = make_gated(proxies=2)
     found = cluster.connect_to_proxies(3)
@@ -423,6 +425,7 @@ def redis_py_load(cluster, rounds, is_done):
     subscriber.close()
 
 
+@pytest.mark.real_time("programs")
 def test_checked_load_of_client_libraries(make_cluster):
     modules = npm_install("ioredis@5.4.1")
     cluster = make_cluster(shards=3, proxies=2, appendonly="yes")
@@ -448,6 +451,7 @@ def test_checked_load_of_client_libraries(make_cluster):
     assert report["reconnects"] == report["unknown"] == 0
 
 
+@pytest.mark.real_time("kernel")
 @pytest.mark.parametrize("limit, count", [(700, 600), long_or_short((16000, 10000), (2000, 1100))])
 def test_many_connections(make_cluster, limit, count):
     """More than select() or one control socket's buffer holds, and more than the supervisor has descriptors for."""
@@ -467,6 +471,7 @@ def test_many_connections(make_cluster, limit, count):
     assert all(is_closed(c) for c in connections[kept:])
 
 
+@pytest.mark.real_time("kernel")
 def test_a_restart_of_one_proxy_may_use_all_descriptors(make_cluster):
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
     cluster = make_cluster(shards=1, proxies=2)
@@ -481,6 +486,7 @@ def test_a_restart_of_one_proxy_may_use_all_descriptors(make_cluster):
     assert all(c("PING") == "PONG" for c in connections)
 
 
+@pytest.mark.real_time("races")
 def test_kills_during_restarts_lose_no_write(make_cluster):
     rng = harness.seeded()
     cluster = make_cluster(shards=2, proxies=2)

@@ -141,6 +141,7 @@ def test_a_failed_save(make_cluster):
     await_conditions(node)
 
 
+@pytest.mark.real_time("cpu")
 def test_a_script_makes_all_its_shards_busy(make_cluster):
     node = make_cluster(shards=4, busy_reply_threshold=50, admin_port=harness.free_port())
     keys = node.keys_on(0, 1) + node.keys_on(2, 1)

@@ -26,6 +26,7 @@ CASES = {
 }
 
 
+@pytest.mark.real_time("programs")
 @pytest.mark.parametrize("case", CASES)
 def test_bullmq(make_mesh, case):
     unsent, later, arriving = CASES[case]

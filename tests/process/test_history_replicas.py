@@ -79,6 +79,7 @@ def test_a_large_merge_is_forwarded(make_mesh, way):
     assert ("is merged from disk" in f.new.log()) == (way == "spool")
 
 
+@pytest.mark.real_time("memory")
 def test_a_replica_without_room_for_the_delta_takes_a_state_sync(make_mesh):
     f = fail_with_jobs(make_mesh, 3000, 1500, node_memory="1gb", peer_backlog_size="2mb")
     measure(f.replica, 80 << 20)

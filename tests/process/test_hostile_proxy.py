@@ -36,6 +36,7 @@ LIES = {
 }
 
 
+@pytest.mark.real_time("races")
 @pytest.mark.parametrize("lie", LIES)
 def test_lies_in_the_bakery_page(make_cluster, lie):
     """The liar's death does not end it: the page stays. No other role may suffer, then and later."""
@@ -55,6 +56,7 @@ def test_lies_in_the_bakery_page(make_cluster, lie):
     assert all(r["deaths"] == 0 for r in roles), roles
 
 
+@pytest.mark.real_time("races")
 def test_tickets_cannot_be_used_up(make_cluster):
     """Who takes the largest ticket is killed and its page repaired; the others' operations over shards go on, and so
     do those of its successor. As often as it likes."""
@@ -79,6 +81,7 @@ def test_tickets_cannot_be_used_up(make_cluster):
     assert all(r["deaths"] == 0 for r in roles), roles
 
 
+@pytest.mark.real_time("races")
 def test_tickets_up_to_the_limit(make_cluster):
     """A lie within the limit cannot be told from the truth: all follow it, wait for the next look of the supervisor
     at most, and nobody is killed."""
@@ -94,6 +97,7 @@ def test_tickets_up_to_the_limit(make_cluster):
     assert all(r["deaths"] == 0 for r in cluster.status()["roles"])
 
 
+@pytest.mark.real_time("races")
 def test_an_intent_that_stays(make_cluster):
     """Nothing may overtake an announced publication, so whoever announces for ever stops the others, until the
     workers report it."""

@@ -40,6 +40,7 @@ def arena_bytes(cluster):
     raise AssertionError("the supervisor does not hold the arena")
 
 
+@pytest.mark.real_time("kernel")
 def test_full_ranges_become_huge_and_are_returned(make_cluster):
     cluster = make_cluster(shards=1, proxies=1, appendonly="no")
     client = cluster.client()

@@ -15,6 +15,7 @@ def modules():
     return npm_install(BULLMQ)
 
 
+@pytest.mark.real_time("programs")
 @pytest.mark.parametrize("colocate", ["default", "none"])
 def test_bullmq(make_cluster, modules, colocate):
     """A worker dies in the middle. Each job is done once, and no client hears of it."""

@@ -32,6 +32,7 @@ def kill_and_await(cluster, load, rng, shard, sig=signal.SIGKILL):
     return at, ready - at, cluster.shard_info(shard)["last_start_pause_us"] / 1e6
 
 
+@pytest.mark.real_time("races")
 def test_kill_9_under_load(make_cluster):
     """The acceptance test: 4 shards, 2 proxies, 50 clients with every kind of command."""
     rng, seed = seeded()
@@ -71,6 +72,7 @@ def test_kill_9_under_load(make_cluster):
     assert percentile(pauses, 0.5) < 10.0
 
 
+@pytest.mark.real_time("races")
 def test_a_thousand_kills_lose_nothing(make_cluster):
     """With the WAL on, and checked again after a recovery from it. Several workers may die at once."""
     rng, seed = seeded()
@@ -101,6 +103,7 @@ def test_a_thousand_kills_lose_nothing(make_cluster):
     print(f"kill -9 x {kills}: {report['ops']} replies checked, none lost, repeated or partial")
 
 
+@pytest.mark.real_time("ptrace")
 def test_a_successor_waits_for_all_threads_but_not_for_the_reaping(make_cluster):
     """A tracer holds one thread of the killed worker: first before it has left its address space, then as a zombie.
     The zombie delays waitid(2) as the freeing of a large shard's page tables does."""
@@ -135,6 +138,7 @@ def test_a_successor_waits_for_all_threads_but_not_for_the_reaping(make_cluster)
     await_event("it is reaped", lambda: harness.process_state(slot["pid"]) == "")
 
 
+@pytest.mark.real_time("races")
 def test_successor_killed_too(make_cluster):
     """The next generation dies while it starts, twice in a row: the third one finds everything."""
     rng, seed = seeded()
@@ -158,6 +162,7 @@ def test_successor_killed_too(make_cluster):
     assert "cold" not in starts
 
 
+@pytest.mark.real_time("races")
 def test_kill_9_in_a_deep_pipeline(make_cluster):
     """Ten thousand requests in flight on each connection when the worker dies."""
     cluster = make_cluster(shards=2, proxies=1)
@@ -170,6 +175,7 @@ def test_kill_9_in_a_deep_pipeline(make_cluster):
     load.stop_clean()
 
 
+@pytest.mark.real_time("ptrace")
 def test_sigsegv_is_cold_and_alone(make_cluster):
     """The victim forgets, and answers WORKERLOST where it cannot know; its neighbours lose nothing."""
     victim = 1

@@ -73,6 +73,7 @@ def stop_to_return_small(node):
     node.settings["node_memory"] = LIMIT
 
 
+@pytest.mark.real_time("memory")
 @pytest.mark.parametrize("mode, kind", long_or_short(
     [(mode, kind) for mode in MODES for kind in WRITES],
     [("eventual", "set"), ("eventual", "stream"), ("primary", "hash"), ("primary", "string"), ("causal", "zset"), ("strong", "list")]))
@@ -87,6 +88,7 @@ def test_a_copy_needs_no_memory_on_either_side(make_mesh, mode, kind):
     await_empty_spill_files(node)
 
 
+@pytest.mark.real_time("memory")
 @pytest.mark.parametrize("kind, has_own_writes", long_or_short([(kind, own) for kind in ("list", "hash", "stream") for own in (False, True)],
                                                                [("list", True), ("hash", False)]))
 def test_a_comparison_needs_no_memory_on_either_side(make_mesh, kind, has_own_writes):
@@ -130,6 +132,7 @@ CHANGES = {"set add": ("SADD q 1", "SADD q E"), "set remove": ("SADD q O", "SREM
            "key name": ("SET {q}2 1", "HSET {q}E f " + "v" * 100)}
 
 
+@pytest.mark.real_time("memory")
 @pytest.mark.parametrize("change, mib", long_or_short(
     [(change, 36) for change in CHANGES] + [(change, 130) for change in ("hash add", "list add", "stream add")] + [("list add", 66), ("set add", 260)],
     [("set replace", 36), ("hash replace", 36), ("list add", 66), ("list set", 36), ("json below name", 36)]))
@@ -166,6 +169,7 @@ REMOVED = {"set": ("SADD q 1 O", "SREM q O"), "zset": ("ZINCRBY q 1 O; ZADD q 1 
            "json name": ('JSON.SET q $ {"a":{"O":1}}', "JSON.SET q $.a 1"), "whole set": ("SADD q 1 O", "DEL q")}
 
 
+@pytest.mark.real_time("memory")
 @pytest.mark.parametrize("kind", long_or_short(list(REMOVED), ["set", "stream"]))
 def test_a_removed_element_needs_no_room_when_a_peer_still_has_it(make_mesh, kind):
     """The peer cannot catch up first, because it has no room for the new string."""
@@ -186,6 +190,7 @@ def test_a_removed_element_needs_no_room_when_a_peer_still_has_it(make_mesh, kin
     assert "is paused" not in node.log()
 
 
+@pytest.mark.real_time("memory")
 def test_recovery_replaces_an_element_that_does_not_fit_twice(make_cluster):
     node = make_cluster(shards=1, appendonly="yes", node_memory="1gb", maxmemory=0, enable_debug_command="yes", auto_aof_rewrite_percentage=0)
     node.redis = node.client()
@@ -218,6 +223,7 @@ def test_a_value_changes_below_a_long_name(make_cluster):
     assert digest(node) == before
 
 
+@pytest.mark.real_time("memory")
 def test_an_answer_for_a_peer_that_has_left_needs_no_memory(make_mesh):
     source, node = start_pair(make_mesh, "eventual")
     fill(source, "hash", "o")
@@ -241,6 +247,7 @@ def test_an_answer_for_a_peer_that_has_left_needs_no_memory(make_mesh):
         await_empty_spill_files(source)
 
 
+@pytest.mark.real_time("memory")
 def test_a_member_that_fits_in_no_query_is_copied(make_mesh):
     source, node = start_pair(make_mesh, "primary")
     fill(source, "set", "o")
@@ -264,6 +271,7 @@ def assert_recovers_alone(source, node):
         await_event("it has recovered", lambda: digest(node) == expected, every=0.2)
 
 
+@pytest.mark.real_time("memory")
 def test_a_running_checkpoint_follows_the_copy(make_mesh):
     source, node = start_pair(make_mesh, "eventual")
     source.redis.set("a", "a" * 4 * MIB)  # its partition comes after the queue's
@@ -282,6 +290,7 @@ def test_a_running_checkpoint_follows_the_copy(make_mesh):
     assert_recovers_alone(source, node)
 
 
+@pytest.mark.real_time("memory")
 @pytest.mark.parametrize("writer", ["successor", "escrow"])
 def test_a_spilled_frame_outlives_its_worker(make_mesh, tmp_path, writer):
     source, node = start_pair(make_mesh, "eventual")
@@ -312,6 +321,7 @@ def test_a_spilled_frame_outlives_its_worker(make_mesh, tmp_path, writer):
     assert "incomplete write" not in node.log()
 
 
+@pytest.mark.real_time("memory")
 def test_recovery_copies_an_unsynced_frame_to_the_next_file(make_mesh):
     node, = make_mesh([1], **ROOMY, auto_aof_rewrite_percentage=0)
     write(node, "list", None, "x" * ELEMENT)
@@ -324,6 +334,7 @@ def test_recovery_copies_an_unsynced_frame_to_the_next_file(make_mesh):
         await_event("it has recovered", lambda: digest(node) == expected, every=0.2)
 
 
+@pytest.mark.real_time("memory")
 def test_a_copy_waits_while_neither_disk_nor_memory_has_room(make_mesh):
     source, node = start_pair(make_mesh, "eventual")
     lower_limit(node)
@@ -336,6 +347,7 @@ def test_a_copy_waits_while_neither_disk_nor_memory_has_room(make_mesh):
         await_copy(source, node)
 
 
+@pytest.mark.real_time("memory")
 @pytest.mark.parametrize("appendonly, kind", [("yes", "list"), ("no", "stream")])
 def test_checkpoints_exports_and_recovery_need_no_memory(make_cluster, tmp_path, appendonly, kind):
     node = make_cluster(shards=1, appendonly=appendonly, node_memory="1gb", maxmemory=0, enable_debug_command="yes")

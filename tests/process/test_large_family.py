@@ -308,6 +308,7 @@ def test_a_large_replacement_or_flush_does_not_resync_a_redis_replica(make_mesh,
     last.execute_command("REPLICAOF", "NO", "ONE")
 
 
+@pytest.mark.real_time("memory")
 def test_a_document_that_fits_twice_is_merged_within_node_memory(make_mesh):
     """Merging the node's own document into a staged copy would take several more copies."""
     mesh = make_mesh([1, 1], relayed=True, writers="any", **TIGHT)
@@ -326,6 +327,7 @@ def test_a_document_that_fits_twice_is_merged_within_node_memory(make_mesh):
     assert max(watch.peaks.values()) < 80 * MIB
 
 
+@pytest.mark.real_time("memory")
 def test_a_document_whose_edits_fit_in_no_answer_is_merged(make_mesh):
     """Its 60,000 counters take 4 MB on the wire, and the partition does not fit twice."""
     counters = 60000

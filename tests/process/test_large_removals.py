@@ -227,6 +227,7 @@ def test_the_error_names_a_reply_that_does_not_fit(make_cluster, words):
     assert digest(node) == before
 
 
+@pytest.mark.real_time("memory")
 @pytest.mark.parametrize("store, remove, in_multi", [
     ("RPUSH k # next", "LPOP k", False), ("RPUSH k #", "BRPOP k 0", False), ("RPUSH k # next", "LPOP k", True), ("SET k #", "GETDEL k", False),
     ("SADD k #", "SPOP k", False), ("ZADD k 1 # 2 next", "ZPOPMIN k", False), ("HSET k f # g next", "HGETDEL k FIELDS 1 f", False)])
@@ -285,6 +286,7 @@ def used(node):
     return node.client().info("memory")["used_memory_dataset"]
 
 
+@pytest.mark.real_time("memory")
 @pytest.mark.parametrize("count, room, has_checkpoint", [(0, 8, False), (-150000, 8, True), (150000, -2, False)])
 def test_lrem_needs_no_memory_for_what_stays(make_cluster, count, room, has_checkpoint):
     node = make_node(make_cluster)
@@ -333,6 +335,7 @@ def test_spilled_undo_rolls_back(make_cluster):
     assert client.pipeline().lrem("k", -100000, JOB).lrem("k", 0, JOB).lindex("k", 100000).execute() == [100000, 100000, SCATTERED[200001]]
 
 
+@pytest.mark.real_time("cpu")
 @pytest.mark.parametrize("appendonly", ["yes", "no"])
 def test_a_successor_rolls_spilled_undo_back(make_cluster, appendonly):
     """The script keeps the transaction open. It runs again until it has ended three workers."""
@@ -382,6 +385,7 @@ def assert_rolled_back(node, before):
     assert "cold start" not in node.log().lower() and "rolled back the interrupted request" in node.log()
 
 
+@pytest.mark.real_time("cpu")
 @pytest.mark.parametrize("appendonly, afterwards", [("no", "no"), ("no", "yes"), ("yes", "no")])
 def test_spilled_undo_outlives_the_supervisor(service, appendonly, afterwards):
     node = make_node(service, appendonly=appendonly, busy_reply_threshold=100)
@@ -397,6 +401,7 @@ def test_spilled_undo_outlives_the_supervisor(service, appendonly, afterwards):
         assert node.stop() == 0
 
 
+@pytest.mark.real_time("cpu")
 def test_spilled_undo_outlives_an_upgrade(make_cluster):
     node = make_node(make_cluster, appendonly="no", busy_reply_threshold=100)
     link, before = interrupt_removal(node)

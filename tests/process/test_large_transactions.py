@@ -165,6 +165,7 @@ def test_a_two_phase_transaction_sends_its_sets_in_batches(make_cluster):
     assert_stored(client, keys, 10)
 
 
+@pytest.mark.real_time("cpu")
 def test_a_hung_command_with_every_command_in_the_slow_log(make_cluster):
     """The successor answers a request that it has not loaded, and so has no arguments to log."""
     cluster = make_cluster(slowlog_log_slower_than=0, worker_stall_ms=3000)

@@ -121,6 +121,7 @@ def test_elements_above_the_limit(start):
     assert done.returncode == 1 and "exceeds proto-max-bulk-len" in done.stderr and target.client().keys() == ["small"]
 
 
+@pytest.mark.real_time("programs")
 def test_replicaof(start, master):
     fill_stream(master, "stream", 1100, 16000)
     master.set("string", os.urandom(2 * MIB))
@@ -141,6 +142,7 @@ def page_faults(pid):
         return int(stat.read().rsplit(")", 1)[1].split()[7])
 
 
+@pytest.mark.real_time("memory")
 def test_large_elements_and_replies_reuse_their_memory_and_return_it(make_cluster):
     cluster = make_cluster(shards=1, proxies=1, appendonly="no", node_memory="8gb")
     client, value, pid = cluster.client(decode_responses=False), os.urandom(12 * MIB), cluster.pid("worker")

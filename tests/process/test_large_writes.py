@@ -31,6 +31,7 @@ def test_writes_larger_than_the_backlog(make_mesh, mode):
     assert state_syncs(mesh) == 0
 
 
+@pytest.mark.real_time("memory")
 def test_gossip_never_holds_a_whole_write(make_mesh):
     mesh, writer = start(make_mesh, "causal", peer_backlog_size="64mb")
     before = status_kib(mesh[1].pid("gossip"), "VmHWM")

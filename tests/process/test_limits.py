@@ -17,6 +17,7 @@ def answer(s, *words):
     return harness.receive_line(s)
 
 
+@pytest.mark.real_time("cpu")
 def test_descriptors_run_out_at_accept(make_cluster):
     """Clients that are connected go on; the others are turned away, and new ones get in when somebody leaves. The
     proxy does not spin meanwhile."""
@@ -70,6 +71,7 @@ def test_maxclients(make_cluster, proxies):
     assert all(answer(s, "PING") == b"+PONG\r\n" for s in inside)
 
 
+@pytest.mark.real_time("memory")
 def test_slow_reader_is_disconnected(make_cluster):
     """Over client-output-buffer-limit the connection ends; the proxy's memory stays bounded."""
     cluster = make_cluster(shards=2, proxies=1,
@@ -100,6 +102,7 @@ def test_slow_reader_with_a_soft_limit(make_cluster):
     assert client.ping()
 
 
+@pytest.mark.real_time("races")
 def test_slow_reader_without_a_limit_holds_up_nobody(make_cluster):
     """Redis' default is no limit: the replies wait, and everybody else is served at once."""
     cluster = make_cluster(shards=2, proxies=1)
@@ -126,6 +129,7 @@ def test_query_buffer_limit(make_cluster):
     assert cluster.client().ping()
 
 
+@pytest.mark.real_time("network")
 def test_half_open_sockets(make_cluster):
     """Clients that connect, send a piece and stay silent cost a connection each, and time out if told to."""
     cluster = make_cluster(shards=2, proxies=1)
@@ -142,6 +146,7 @@ def test_half_open_sockets(make_cluster):
     assert all(harness.is_closed(s) for s in silent)
 
 
+@pytest.mark.real_time("network")
 def test_peers_that_vanish(make_cluster):
     """A connection reset with requests under way, many times."""
     cluster = make_cluster(shards=2, proxies=2)
@@ -175,6 +180,7 @@ def test_unauthenticated_sizes(make_cluster, sent, expected):
         assert client.set("k", b"x" * 100000)
 
 
+@pytest.mark.real_time("memory")
 def test_unauthenticated_output_is_bounded(make_cluster):
     """CVE-2025-21605: a stranger that never reads must not make the server hold its errors."""
     cluster = make_cluster(shards=1, proxies=1, requirepass="secret")
@@ -223,6 +229,7 @@ def test_hostile_lengths(quiet_cluster, sent, expected):
     assert quiet_cluster.client().ping()
 
 
+@pytest.mark.real_time("memory")
 def test_announced_arguments_cost_nothing(quiet_cluster):
     """More arguments than anybody sends are allowed, as in Redis 7; memory follows what comes, not what is
     announced."""

@@ -34,6 +34,7 @@ def test_a_restart_finds_everything(make_cluster, mode):
     assert digest(cluster) == before
 
 
+@pytest.mark.real_time("races")
 @pytest.mark.parametrize("mode", MODES)
 def test_killed_workers_lose_nothing(make_cluster, mode):
     rng = seeded()
@@ -76,6 +77,7 @@ def test_large_members_and_their_copies_survive_kills_and_a_restart(make_cluster
     assert digest(cluster) == before
 
 
+@pytest.mark.real_time("ptrace")
 @pytest.mark.parametrize("mode", ["always", "everysec"])
 @pytest.mark.parametrize("_node", range(long_or_short(10, 1)))  # on one node the pauses would grow to a minute
 def test_a_crashed_worker_loses_its_request_only(make_cluster, mode, _node):
@@ -97,6 +99,7 @@ def test_a_crashed_worker_loses_its_request_only(make_cluster, mode, _node):
     assert cluster.slot("worker", victim)["start"] == "cold"
 
 
+@pytest.mark.real_time("races")
 @pytest.mark.parametrize("mode", MODES)
 def test_the_end_of_everything(make_cluster, mode):
     """SIGKILL to all processes at once while clients count. No answered INCR is missing with always, none for which
@@ -261,6 +264,7 @@ def test_the_advice_about_what_is_gone_leads_to_a_start(make_cluster, name):
     assert cluster.client().get(cluster.keys_on(1, 1)[0]) == "1"
 
 
+@pytest.mark.real_time("races")
 def test_while_the_node_loads(make_cluster):
     """Clients are told so, and get no figures of half of the data; a terminal shows a bar."""
     cluster = make_cluster(shards=2, **logged())
@@ -360,6 +364,7 @@ def small_disk(tmp_path):
     subprocess.run(["umount", "-l", place], check=True)
 
 
+@pytest.mark.real_time("kernel")
 def test_a_start_on_a_full_disk(small_disk, make_cluster):
     """Reads are served, and when there is room again, writes."""
     cluster = make_cluster(**logged("always"))
@@ -383,6 +388,7 @@ def test_a_start_on_a_full_disk(small_disk, make_cluster):
     assert client.set("k99", 1)
 
 
+@pytest.mark.real_time("kernel")
 def test_a_disk_that_takes_no_more_files(small_disk, make_cluster):
     """Nobody waits for ever, and the server's log does not fill what is left."""
     def limit_files(count):

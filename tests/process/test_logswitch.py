@@ -116,6 +116,7 @@ def is_replaced(cluster, before):
     return now["generation"] > before["generation"]
 
 
+@pytest.mark.real_time("races")
 @pytest.mark.parametrize("mode", ["always", "everysec"])
 def test_workers_killed_meanwhile(make_cluster, mode):
     """At any moment; every answer stays true, and when the log counts it holds everything."""
@@ -152,6 +153,7 @@ def test_workers_killed_meanwhile(make_cluster, mode):
     assert cluster.stop() == 0
 
 
+@pytest.mark.real_time("races")
 def test_the_end_of_everything_meanwhile(make_cluster):
     """SIGKILL to all processes at a random moment. Once the log counted, what was answered since is there; before, there
     is nothing; and never a half of an MSET."""
@@ -189,6 +191,7 @@ def test_the_end_of_everything_meanwhile(make_cluster):
     assert True in outcomes
 
 
+@pytest.mark.real_time("races")
 def test_a_crash_meanwhile(make_cluster):
     """SIGSEGV before its shard is saved: that loses the shard, as without a log, and ends the attempt."""
     cluster = make_cluster(shards=2, checkpoint_rate="20kb")
@@ -314,6 +317,7 @@ def test_kept_memory_and_another_value(service):  # noqa: F811  pylint: disable=
     assert cluster.stop() == 0
 
 
+@pytest.mark.real_time("races")
 def test_supervisors_killed_meanwhile(service):  # noqa: F811  pylint: disable=redefined-outer-name
     """Whatever the last one was at, the next one brings it to its end."""
     rng = seeded()

@@ -9,6 +9,7 @@ NEAR_MISSES = ["*" + "a" * N + "b", "*" + "a" * N + "b*", "*" + "\\a" * N + "b*"
 TOO_COMPLEX = "*" + "a?" * N + "b*"
 
 
+@pytest.mark.real_time("cpu")
 def test_patterns_that_almost_match(make_cluster):
     node = make_cluster()
     client, subscriber = node.client(), node.client().pubsub()
@@ -29,6 +30,7 @@ def test_patterns_that_almost_match(make_cluster):
     subscriber.close()
 
 
+@pytest.mark.real_time("cpu")
 def test_one_long_pattern_and_many_names(make_cluster):
     client = make_cluster().client()
     names = {f"key:{i}": i for i in range(20_000)}

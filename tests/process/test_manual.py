@@ -139,6 +139,7 @@ def test_tutorial(tmp_path_factory):
         reader.end()
 
 
+@pytest.mark.real_time("programs")
 def test_tutorial_in_javascript(running):
     (script,) = [block.text for block in tutorial.BLOCKS if block.language == "js"]
     running.client().hset("user:1", mapping={"name": "Ada", "city": "London"})
@@ -282,6 +283,7 @@ def start_redis(operator, *options):
     return client
 
 
+@pytest.mark.real_time("programs")
 @follows("MIGRATION.md#import-from-files")
 def test_import_file(configured, section):
     start_redis(configured).save()
@@ -300,6 +302,7 @@ def check_live_import(operator, section, source):
     assert importer.wait(60) == 0
 
 
+@pytest.mark.real_time("programs")
 @follows("MIGRATION.md#import-from-a-running-redis")
 def test_import_live(configured, section):
     configured.start()
@@ -311,6 +314,7 @@ def test_top_and_hotkeys(running, section):
     running.follow(section)
 
 
+@pytest.mark.real_time("programs")
 @follows("TLS.md#tools")
 def test_import_over_tls(operator, section):
     make_certificates(operator, operator.root)

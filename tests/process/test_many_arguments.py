@@ -56,6 +56,7 @@ def test_clients_of_another_proxy(make_cluster):
     assert f"overlaps with an existing prefix '{NAMES[77]}'".encode() in harness.receive_line(asker)
 
 
+@pytest.mark.real_time("cpu")
 def test_cost_stays_bounded(make_cluster):
     client = raw_client(make_cluster())
     for subcommand in ("INFO", "DOCS"):

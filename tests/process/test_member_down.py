@@ -69,6 +69,7 @@ def assert_flat(samples, slack):
     assert max(samples) <= samples[0] + 8 * MIB
 
 
+@pytest.mark.real_time("memory")
 @pytest.mark.parametrize("writers", harness.long_or_short(["any", "primary"], ["any"]))
 def test_churn_holds_memory_flat_and_the_member_converges(make_mesh, writers):
     """20 minutes with BULKHEAD_LONG=1, where only the growth of the data ends the wait."""

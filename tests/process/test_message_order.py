@@ -139,6 +139,7 @@ def test_a_stalled_shard_delays_other_messages_only_once(make_cluster):
     assert cluster.log().count("shard 0 has not delivered a message") == 1
 
 
+@pytest.mark.real_time("cpu")
 def test_an_undecided_script_does_not_delay_other_shards(make_cluster):
     cluster = make_cluster(**NODE)
     cluster.client().config_set("busy-reply-threshold", 10)

@@ -96,6 +96,7 @@ def test_metrics_count_what_clients_did(node):
                 slow[f'{name}_duration_seconds_count{{{labels}}}'])
 
 
+@pytest.mark.real_time("network")
 def test_http_is_read_only_and_survives_bad_requests(node):
     port = node.settings["admin_port"]
     status, text, headers = request(node, "/")
@@ -167,6 +168,7 @@ def test_monitor_follows_an_upgrade_and_a_rotated_log(make_cluster, tmp_path):
     assert node.stop() == 0
 
 
+@pytest.mark.real_time("sandbox")
 def test_monitor_ends_with_the_supervisor(node):
     pid = monitor_pid(node, "http")
     await_status(node, "/livez", 200)
@@ -196,6 +198,7 @@ def test_port_in_use(tmp_path):
     assert f"admin-port 127.0.0.1:{port}" in node.log()
 
 
+@pytest.mark.real_time("network")
 @pytest.mark.parametrize("settings, keys, calls, code, p99", [
     ({"statsd_tags": "env:test, team:a"}, r"bulkhead\.shard_keys:7\|g\|#shard:1,env:test,team:a",
      r"bulkhead\.command_calls:(\d+)\|c\|#command:set,env:test,team:a", r"bulkhead\.errors:[1-4]\|c\|#code:other,env.*",
@@ -240,6 +243,7 @@ def mesh(make_mesh, tmp_path):
     return made.start()
 
 
+@pytest.mark.real_time("programs")
 def test_rules_and_dashboard_use_existing_metrics(mesh, tmp_path):
     node, peer = mesh
     label = f'{{peer="127.0.0.1:{mesh.relays[node, peer].port}"}}'
@@ -293,6 +297,7 @@ ALERT_CASES = {
 }
 
 
+@pytest.mark.real_time("cpu")
 def test_every_alert_fires_and_has_a_runbook_entry(tmp_path):
     alerts = re.findall(r"alert: Bulkhead(\w+)", ALERTS.read_text())
     assert sorted(alerts) == sorted(ALERT_CASES)

@@ -44,6 +44,7 @@ def kernels_figures(cluster):
     return figures
 
 
+@pytest.mark.real_time("memory")
 def test_books_are_the_kernels(make_cluster):
     """status and INFO tell the same, and what they tell is what fstat and /proc say."""
     cluster = make_cluster(shards=2, proxies=2)
@@ -94,6 +95,7 @@ def test_used_memory_tells_one_story(make_cluster):
     assert info["allocator_active"] >= info["allocator_allocated"] == info["used_memory"]
 
 
+@pytest.mark.real_time("kernel")
 @pytest.mark.parametrize("setting, flag", [("yes", "hg"), ("no", "nh")])
 def test_huge_pages_are_asked_for_or_refused(make_cluster, setting, flag):
     """The writer's mapping of its arena has the advice, and what the kernel makes of it is told."""
@@ -450,6 +452,7 @@ def test_shards_share_the_room_between_two_samples(make_cluster):
     assert sum(stored) < 160 * MIB * 0.9
 
 
+@pytest.mark.real_time("network")
 def test_a_client_may_send_its_whole_pipeline_before_it_reads(make_cluster):
     """The replies exceed what one client may be owed, and the requests what the sockets hold."""
     cluster = make_cluster(shards=2, proxies=1, node_memory="400mb")

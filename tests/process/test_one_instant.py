@@ -4,6 +4,8 @@ import select
 import signal
 import time
 
+import pytest
+
 from harness import await_event, process_state, step_kill_in_background
 from support.cross_shard import start_two_shards
 from support.failover import call as call_node, primary_of
@@ -38,6 +40,7 @@ def test_a_deadline_passes_while_one_shard_is_late(make_cluster):
         assert [wire.read() for _ in commands][-1] == expected, commands[0][0]
 
 
+@pytest.mark.real_time("ptrace")
 def test_a_direct_read_takes_its_time_inside_the_snapshot(make_cluster, tmp_path):
     """Two keys expire together. One is removed after a proxy has received MGET, and before it reads them."""
     clock = Clock(tmp_path / "clock", 0)
@@ -65,6 +68,7 @@ def test_a_direct_read_takes_its_time_inside_the_snapshot(make_cluster, tmp_path
     assert wire.read() == [None, None]
 
 
+@pytest.mark.real_time("cpu")
 def test_a_script_hides_only_the_partitions_that_it_has_written(make_cluster):
     cluster = make_cluster(shards=1, proxies=2, busy_reply_threshold=10)
     (wire,), (other,) = connect(cluster, 1)

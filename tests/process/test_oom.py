@@ -13,6 +13,8 @@ import pytest
 import redis
 from harness import await_event
 
+pytestmark = pytest.mark.real_time("kernel")
+
 LIMIT = 384 << 20
 
 

@@ -160,12 +160,14 @@ def test_spread_connections_are_packed(make_cluster):
     node.await_no_leaks()
 
 
+@pytest.mark.real_time("kernel")
 def test_the_descriptors_of_all_proxies_are_used(make_cluster):
     node = make_cluster(proxies=3, rlimits={resource.RLIMIT_NOFILE: 160}, **DEFAULT)
     limit = int(wire(node)("CONFIG", "GET", "maxclients")[1])
     assert {wire(node)("CLIENT", "ID") % harness.PROXIES_MAX for _ in range(limit - 1)} == {0, 1, 2}
 
 
+@pytest.mark.real_time("kernel")
 def test_a_restart_keeps_more_than_an_equal_share_of_connections(make_cluster):
     node = make_cluster(proxies=4, rlimits={resource.RLIMIT_NOFILE: 600}, **DEFAULT)
     wires = [wire(node) for _ in range(200)]
@@ -281,6 +283,7 @@ def test_a_connection_ends_while_another_process_has_its_socket(make_cluster, en
         resource.prlimit(pid, resource.RLIMIT_NOFILE, limits)
 
 
+@pytest.mark.real_time("races")
 def test_order_holds_while_connections_move_and_processes_stop(make_cluster):
     node = make_cluster(shards=4, proxies=3, **MOVING)
     admin = wire(node)
@@ -295,6 +298,7 @@ def test_order_holds_while_connections_move_and_processes_stop(make_cluster):
     node.await_no_leaks()
 
 
+@pytest.mark.real_time("races")
 @pytest.mark.parametrize("settings", [DEFAULT, MOVING], ids=["pack", "rotate"])
 def test_order_holds_while_proxies_are_killed(make_cluster, settings):
     node = make_cluster(shards=4, proxies=3, **settings)

@@ -149,6 +149,7 @@ def test_peers_need_tls_13_and_a_trusted_certificate(certified, tmp_path):
     assert_unharmed(mesh)
 
 
+@pytest.mark.real_time("memory")
 def test_peer_that_never_reads(certified):
     mesh, dial = certified
     a = mesh[0]

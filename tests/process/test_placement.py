@@ -2,6 +2,7 @@
 import contextlib
 import socket
 
+import pytest
 from redis.crc import key_slot
 
 import slots
@@ -54,6 +55,7 @@ def test_dropped_partitions_stay_dropped_after_recovery(make_mesh):
     assert_intact(mesh[0])
 
 
+@pytest.mark.real_time("network")
 def test_a_hot_partition_gets_a_replica_and_rebalance_moves_load(make_mesh):
     mesh = make_mesh([1, 1, 2], replication_factor=1, replication_factor_max=2, hot_partition_rate=5)
     await_at_rest(mesh)

@@ -34,6 +34,7 @@ def count_until_power_fails(cluster, disk, mode, rng):
     return wrong
 
 
+@pytest.mark.real_time("races")
 @pytest.mark.parametrize("mode", MODES)
 def test_power_fails(make_cluster, tmp_path, mode):
     """Nothing is missing that somebody was promised, and no operation is there by half."""
@@ -61,6 +62,7 @@ def test_the_simulated_disk_keeps_a_file_whose_creation_was_not_recorded(make_cl
     assert cluster.client().get("k") == "before and after"
 
 
+@pytest.mark.real_time("races")
 def test_a_broken_rule_is_noticed(make_cluster, tmp_path, fault_programs):
     """Who is answered before the disk has it loses something: else the test above would prove nothing."""
     rng = seeded()

@@ -21,6 +21,7 @@ def write_script(path, commands):
     path.chmod(0o755)
 
 
+@pytest.mark.real_time("ptrace")
 def test_tracing_a_dead_process_fails():
     with subprocess.Popen(["sleep", "600"]) as victim:
         try:
@@ -32,6 +33,7 @@ def test_tracing_a_dead_process_fails():
         assert outcome(harness.inject, victim.pid, 39) is AssertionError
 
 
+@pytest.mark.real_time("ptrace")
 @pytest.mark.parametrize("message", ["step_kill: SET died before its first instruction",
                                      "step_kill: cannot trace 5: No such process"])
 def test_an_early_death_fails(tmp_path, monkeypatch, message):
@@ -40,6 +42,7 @@ def test_an_early_death_fails(tmp_path, monkeypatch, message):
     assert outcome(harness.step_kill) is AssertionError
 
 
+@pytest.mark.real_time("ptrace")
 @in_and_outside_ci
 def test_forbidden_ptrace(tmp_path, monkeypatch, ci, expected):
     write_script(tmp_path / "step_kill", "echo step_kill: cannot trace: Operation not permitted >&2; exit 2")

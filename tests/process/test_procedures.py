@@ -19,6 +19,8 @@ from cluster import Mesh
 from memory_watch import MemoryWatch
 from prefetching_queue import QUEUE, Queue
 
+pytestmark = pytest.mark.real_time("memory")
+
 DATA_MB = int(os.environ.get("BULKHEAD_DATA_MB") or harness.long_or_short(1024, 12))
 SHAPE = os.environ.get("BULKHEAD_DATA_SHAPE")
 SECONDS = 60 + DATA_MB  # for any one step

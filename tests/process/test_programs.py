@@ -185,6 +185,7 @@ def test_the_advice_to_export(refused, tmp_path):
     assert has_keys(node)
 
 
+@pytest.mark.real_time("network")
 def test_the_training_of_packages_gets_no_error():
     done = subprocess.run([TOP / "scripts/train", BIN, "36"], stderr=subprocess.PIPE, text=True, timeout=600, check=False)
     assert done.returncode == 0, done.stderr

@@ -13,6 +13,7 @@ import harness
 from harness import await_event, describe, environment_seed, long_or_short, step_kill
 
 
+@pytest.mark.real_time("races")
 def test_kill_9_of_proxies_under_msets(make_cluster):
     """Twenty deaths and more: the rings of a slot are used over and over again."""
     seed = environment_seed()
@@ -40,6 +41,7 @@ def test_kill_9_of_proxies_under_msets(make_cluster):
           f"without an answer, {void} died in the middle of a publication; back after {describe(outages)}")
 
 
+@pytest.mark.real_time("ptrace")
 def test_killed_in_the_middle_of_a_publication(make_cluster):
     """Between the intent and the last tail of an MSET: it is void on every shard, or done on every shard."""
     rng = random.Random(11)
@@ -66,6 +68,7 @@ def test_killed_in_the_middle_of_a_publication(make_cluster):
     print(f"{done} proxies killed while they published, {voided()} multis void")
 
 
+@pytest.mark.real_time("races")
 def test_other_proxys_clients_notice_nothing(make_cluster):
     cluster = make_cluster(shards=4, proxies=2)
     for victim in range(2):
@@ -80,6 +83,7 @@ def test_other_proxys_clients_notice_nothing(make_cluster):
         assert load.stop_clean()["reconnects"] >= 15
 
 
+@pytest.mark.real_time("races")
 def test_proxy_and_worker_die_together(make_cluster):
     """The successors of both find each other, in whatever order they come up."""
     rng = random.Random(7)
@@ -99,6 +103,7 @@ def test_proxy_and_worker_die_together(make_cluster):
     load.stop_clean()
 
 
+@pytest.mark.real_time("races")
 def test_sigsegv_of_a_proxy(make_cluster):
     """A proxy that crashes is restarted; no shard is touched."""
     cluster = make_cluster(shards=2, proxies=2, core_dump="no")

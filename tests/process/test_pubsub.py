@@ -110,6 +110,7 @@ def subscribe_everywhere(cluster, channels, per_proxy=3):
     return made
 
 
+@pytest.mark.real_time("races")
 @pytest.mark.parametrize("size", long_or_short([0, 5000, 400_000], [0, 400_000]))
 def test_kill_9_of_workers_while_publishing(make_cluster, size):
     seed = environment_seed()
@@ -130,6 +131,7 @@ def test_kill_9_of_workers_while_publishing(make_cluster, size):
     print(f"{sum(publishers.sent.values())} messages of {size} bytes to {len(subscribers)} subscribers")
 
 
+@pytest.mark.real_time("races")
 def test_kill_9_of_a_proxy(make_cluster):
     """Its subscribers are gone and not counted any more; the others miss nothing."""
     cluster = make_cluster(shards=SHARDS, proxies=2)

@@ -191,6 +191,7 @@ def in_namespace(*setup):
     return prefix
 
 
+@pytest.mark.real_time("network")
 def test_bind_takes_host_names(make_cluster, tmp_path, monkeypatch):
     (tmp_path / "hosts").write_text("::1 cache\n127.0.0.1 cache\n")
     (tmp_path / "nsswitch").write_text("hosts: files\n")
@@ -206,6 +207,7 @@ def test_bind_takes_host_names(make_cluster, tmp_path, monkeypatch):
     assert [listener["address"] for listener in node.status()["listeners"]] == [f"127.0.0.1:{node.port}"]
 
 
+@pytest.mark.real_time("kernel")
 def test_a_cache_runs_in_a_read_only_directory(make_cluster, tmp_path):
     node = make_cluster(save="900 1")
     node.client().set("old", 1)

@@ -103,6 +103,7 @@ def test_the_operator_can_turn_the_dump_off(make_cluster):
     assert not dump_of(node)
 
 
+@pytest.mark.real_time("kernel")
 @pytest.mark.parametrize("config, settings, value", [
     ("save 3600 1\n", {}, "current"),
     ("appendonly yes\n", {}, "leftover"),
@@ -111,6 +112,7 @@ def test_aof_is_read_only_if_redis_would(moved, config, settings, value):
     assert moved(config, **settings).start().client().get("key") == value
 
 
+@pytest.mark.real_time("kernel")
 def test_old_aof_needs_a_decision_without_a_redis_conf(moved):
     node = moved("")
     node.launch()

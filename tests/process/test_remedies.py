@@ -218,6 +218,7 @@ def test_a_corrupt_file_of_the_supervisor(make_mesh, name, advice):
     assert node.client().dbsize() == len(KEYS) and "app" in node.client().acl_users()
 
 
+@pytest.mark.real_time("kernel")
 @pytest.mark.parametrize("remedy", ["appendonly", "move"])
 def test_an_aof_that_is_much_older_than_the_rdb_file(make_cluster, remedy):
     node = make_cluster(shards=1)
@@ -336,6 +337,7 @@ def test_a_limit_on_sizes(make_cluster, limit):
     assert node.client().mset(KEYS)
 
 
+@pytest.mark.real_time("kernel")
 def test_a_limit_on_open_files(make_cluster):
     node = make_cluster(shards=1, maxclients=500, rlimits={resource.RLIMIT_NOFILE: 200})
     for find_advice in lambda: await_logged(node, "maxclients is lowered"), lambda: node.ctl("reshard", "64", "--dry-run", check=False).stderr:

@@ -137,6 +137,7 @@ def test_a_former_cluster_name(make_mesh):
     await_primary(mesh)
 
 
+@pytest.mark.real_time("kernel")
 def test_a_limit_on_open_files_for_the_primary_port(make_mesh):
     (node,) = mesh = make_mesh([1], start=False, writers="primary", maxclients=100, rlimits={resource.RLIMIT_NOFILE: 200})
     start(mesh)

@@ -162,6 +162,7 @@ def test_a_corrupt_sequence_counter(service):
     assert has_keys(node) and node.client().mset(KEYS) and node.client().get("last") == "1" and node.stop() == 0
 
 
+@pytest.mark.real_time("ptrace")
 @pytest.mark.skipif(platform.machine() != "x86_64", reason="inject knows the registers of x86-64 only")
 @pytest.mark.parametrize("role", ["gossip", "search"])
 def test_a_malformed_message_to_a_worker(make_mesh, role):
@@ -224,6 +225,7 @@ def test_a_process_that_the_oom_killer_has_ended(make_cluster, tmp_path):
     assert has_keys(node)
 
 
+@pytest.mark.real_time("kernel")
 @pytest.mark.parametrize("remedy", ["prlimit", "disconnect"])
 def test_connections_that_the_supervisor_cannot_hold(make_cluster, remedy):
     node = make_cluster(shards=1)
@@ -242,6 +244,7 @@ def test_connections_that_the_supervisor_cannot_hold(make_cluster, remedy):
     assert [client.client_id() for client in clients] == ids
 
 
+@pytest.mark.real_time("kernel")
 def test_a_recovery_that_exceeds_the_cgroup(make_cluster, tmp_path):
     group = Group(tmp_path, 2)
     node = make_cluster(shards=1, appendonly="yes", environment=group.environment)
@@ -460,6 +463,7 @@ def source(tmp_path):
             server.kill()
 
 
+@pytest.mark.real_time("programs")
 def test_a_source_that_drops_the_import(make_cluster, source):
     node = make_cluster(shards=1)
     source.client.mset(KEYS)

@@ -161,6 +161,7 @@ def test_too_many_changes_of_settings(make_cluster):
         assert receive_line(links[-1]) == b"+OK\r\n" and node.client().config_get("hz") == {"hz": "12"}
 
 
+@pytest.mark.real_time("kernel")
 def test_a_restore_that_meets_an_import(make_node, tmp_path):
     """The import begins while the restore fetches its data."""
     node, programs, gate = make_node(), install(tmp_path / "programs"), tmp_path / "gate"

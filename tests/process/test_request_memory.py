@@ -48,6 +48,7 @@ def node(make_cluster):
 # ---- scripts ---------------------------------------------------------------------------------------
 
 
+@pytest.mark.real_time("memory")
 @pytest.mark.parametrize("shards, policy", harness.long_or_short([(1, "noeviction")], []) + [(2, "allkeys-lru")])
 def test_a_script_that_does_not_fit_is_undone(make_cluster, shards, policy):
     node = Node(make_cluster, policy, shards, appendonly="yes")
@@ -68,6 +69,7 @@ def test_a_script_that_does_not_fit_is_undone(make_cluster, shards, policy):
         assert node.client.eval(HEAP.replace("300000", "8000") + " return #t", 0) == 8000
 
 
+@pytest.mark.real_time("memory")
 def test_scripts_on_several_shards_share_the_room(make_cluster):
     node = Node(make_cluster, shards=4)
     peaks, answers = [], []
@@ -83,6 +85,7 @@ def test_scripts_on_several_shards_share_the_room(make_cluster):
     node.check()
 
 
+@pytest.mark.real_time("memory")
 def test_a_running_script_sees_what_clients_have_sent_since_it_began(make_cluster):
     """The proxy's claim ends with the next measurement, and the script takes no memory until after that."""
     cluster = make_cluster(shards=1, proxies=1, node_memory=str(LIMIT), maxmemory="0", busy_reply_threshold="600000")
@@ -108,6 +111,7 @@ STEPS = """
     """
 
 
+@pytest.mark.real_time("memory")
 @pytest.mark.parametrize("key", ["{a}", "{b}"])
 def test_a_script_sees_what_an_earlier_one_has_left_behind(make_cluster, key):
     """Free pages in the arena, and a WAL frame that is not written yet. The second script fits once they are gone."""
@@ -122,6 +126,7 @@ def test_a_script_sees_what_an_earlier_one_has_left_behind(make_cluster, key):
     await_event("the memory is free again", lambda: answer_of(client, "EVAL", writes, 1, key) == 1, every=0.2)
 
 
+@pytest.mark.real_time("memory")
 def test_a_worker_that_has_returned_memory_still_sees_the_claims_of_others(make_cluster):
     """One script fits at a time. Each worker begins its next one while the last measurement still shows the previous."""
     limit = 200 * MIB
@@ -132,6 +137,7 @@ def test_a_worker_that_has_returned_memory_still_sees_the_claims_of_others(make_
         assert set(pool.map(lambda key: answer_of(cluster.client(), "EVAL_RO", script, 1, key), keys)) <= {1, OOM_NODE}
 
 
+@pytest.mark.real_time("cpu")
 def test_a_worker_deducts_only_its_own_returned_memory(make_cluster):
     """The measurement after each refusal shows the heap of the other script, but no longer the refused one."""
     limit = 200 * MIB
@@ -147,6 +153,7 @@ def test_a_worker_deducts_only_its_own_returned_memory(make_cluster):
         await_event("the script ends", lambda: answer_of(client, "SCRIPT KILL") is True, every=0.02)
 
 
+@pytest.mark.real_time("races")
 def test_a_measurement_during_a_request_does_not_hide_its_growth(make_cluster):
     """The script writes right after a measurement, which the worker reads only when the script has ended."""
     cluster = make_cluster(shards=1, proxies=1, node_memory="200mb", maxmemory="0", appendonly="no", busy_reply_threshold="600000")
@@ -160,6 +167,7 @@ def test_a_measurement_during_a_request_does_not_hide_its_growth(make_cluster):
     assert list(map(str, pipe.execute(raise_on_error=False))) == ["60000001", OOM_NODE]
 
 
+@pytest.mark.real_time("memory")
 def test_a_full_node_runs_small_scripts(make_cluster):
     node = Node(make_cluster, "noeviction")
     node.client.mset({f"more{i}": KIB_TEXT * 10 for i in range(1000)})
@@ -169,6 +177,7 @@ def test_a_full_node_runs_small_scripts(make_cluster):
     assert node.client.execute_command("WATCH", "k0-1")
 
 
+@pytest.mark.real_time("memory")
 def test_a_long_read_evicts_nothing_from_a_full_cache(make_cluster):
     node = Node(make_cluster, shards=1)
     client, batch = node.client, 0
@@ -195,6 +204,7 @@ def test_a_long_read_evicts_nothing_from_a_full_cache(make_cluster):
 # ---- transactions and replies --------------------------------------------------------------------
 
 
+@pytest.mark.real_time("memory")
 def test_a_transaction_that_does_not_fit_is_undone(node):
     reads = [("GET", "{a}big")] * 200
     copies = [("SETRANGE", f"{{a}}copy{i}", 1000000, "x") for i in range(200)]
@@ -213,6 +223,7 @@ def write_in(wrapper, client, values):
     return answer_of(client, "EVAL", script, len(values), *values, *values.values())
 
 
+@pytest.mark.real_time("memory")
 @pytest.mark.parametrize("wrapper, tag, size", [("MULTI", "", 2100), ("MULTI", "{a}", 400000), ("MSET", "", 400000),
                                                 ("EVAL", "", 400000), ("MSET", "", None)])
 def test_all_copies_of_a_large_write_count(make_cluster, wrapper, tag, size):
@@ -229,6 +240,7 @@ def test_all_copies_of_a_large_write_count(make_cluster, wrapper, tag, size):
     assert all(role["deaths"] == 0 for role in cluster.status()["roles"])
 
 
+@pytest.mark.real_time("memory")
 @pytest.mark.parametrize("wrapper", ["MULTI", "MSET", "EVAL"])
 def test_a_large_write_of_short_values_costs_a_cache_no_keys(make_cluster, wrapper):
     """Short arguments lie in the request's body, which the proxy keeps for a retry and the coordinator copies."""
@@ -241,6 +253,7 @@ def test_a_large_write_of_short_values_costs_a_cache_no_keys(make_cluster, wrapp
     node.check()
 
 
+@pytest.mark.real_time("memory")
 def test_the_copies_of_a_watched_transaction_count(make_cluster):
     """The proxy keeps its queue while the worker copies the arguments from the slab."""
     cluster = make_cluster(shards=2, proxies=1, node_memory=str(LIMIT), maxmemory="0")
@@ -262,11 +275,13 @@ def test_one_request_may_take_more_than_half_of_the_room(make_cluster):
     assert client.setrange("{a}long", 52 * MIB, "x") and client.set("{a}short", 1)
 
 
+@pytest.mark.real_time("memory")
 def test_a_transaction_whose_replies_do_not_fit_is_undone_on_all_shards(node):
     replies = exec_of(node.client, [("INCR", "{b}n"), *[("GET", "{a}big")] * 200, ("INCR", "{a}n")])
     assert replies == ABORTED and node.client.exists("{a}n", "{b}n") == 0
 
 
+@pytest.mark.real_time("memory")
 def test_a_transaction_is_refused_while_it_is_queued(node):
     with node.cluster.connect() as s:
         s.sendall(resp("MULTI") + resp("INCR", "n"))
@@ -277,6 +292,7 @@ def test_a_transaction_is_refused_while_it_is_queued(node):
     assert OOM_NODE.encode() in replies and b"-EXECABORT" in replies and node.client.exists("n") == 0
 
 
+@pytest.mark.real_time("memory")
 def test_long_replies_are_refused_before_they_are_built(make_cluster):
     node = Node(make_cluster, "noeviction")
     node.client.flushall()
@@ -296,6 +312,7 @@ def test_long_replies_are_refused_before_they_are_built(make_cluster):
 # ---- what stays with a client --------------------------------------------------------------------
 
 
+@pytest.mark.real_time("memory")
 def test_a_refused_watch_keeps_exec_from_running(node):
     client = node.cluster.client(single_connection_client=True)
     assert first_error(client, (("WATCH", *names(batch)) for batch in range(300))) == OOM_NODE
@@ -305,6 +322,7 @@ def test_a_refused_watch_keeps_exec_from_running(node):
     assert client.execute_command("WATCH", "guarded")
 
 
+@pytest.mark.real_time("memory")
 def test_the_shards_refuse_what_many_clients_watch(make_cluster):
     node = Node(make_cluster, "noeviction")
     clients = [node.cluster.client(single_connection_client=True) for _ in range(20)]
@@ -315,6 +333,7 @@ def test_the_shards_refuse_what_many_clients_watch(make_cluster):
     node.check()
 
 
+@pytest.mark.real_time("memory")
 def test_tables_that_reads_fill_displace_no_keys(node):
     client = node.cluster.client(single_connection_client=True)
     client.execute_command("CLIENT", "TRACKING", "ON")
@@ -332,6 +351,7 @@ def test_tables_that_reads_fill_displace_no_keys(node):
     assert 0 < node.client.slowlog_len() < 1000
 
 
+@pytest.mark.real_time("memory")
 @pytest.mark.parametrize("command", ["SUBSCRIBE", "PSUBSCRIBE"])
 def test_subscriptions_of_a_cache_get_a_share(node, command):
     with node.cluster.connect() as s:
@@ -347,6 +367,7 @@ def test_subscriptions_of_a_cache_get_a_share(node, command):
 # ---- buffers of the proxy ------------------------------------------------------------------------
 
 
+@pytest.mark.real_time("memory")
 def test_an_endless_request_is_refused(node):
     piece = b"$1000\r\n%s\r\n" % KIB_TEXT.encode() * 1000
     with node.cluster.connect() as s:
@@ -357,6 +378,7 @@ def test_an_endless_request_is_refused(node):
         assert harness.is_closed(s)
 
 
+@pytest.mark.real_time("memory")
 @pytest.mark.parametrize("announced", [0, 100])
 def test_clients_with_many_incomplete_requests_are_closed(node, announced):
     """Together they send over twice the limit. The fixture bounds the node's peak."""
@@ -376,6 +398,7 @@ def test_clients_with_many_incomplete_requests_are_closed(node, announced):
         s.close()
 
 
+@pytest.mark.real_time("memory")
 def test_a_monitor_that_does_not_read_is_closed(node):
     with node.cluster.connect() as s:
         s.sendall(resp("MONITOR"))
@@ -395,6 +418,7 @@ def listener(node, *requests, until):
     return s
 
 
+@pytest.mark.real_time("memory")
 @pytest.mark.parametrize("size, times, count, limit", [(1000000, 1, 600, "32mb"), (15000, 20, 600, 0), (1000000, 1, 8, 0)])
 def test_a_message_for_many_patterns(node, size, times, count, limit):
     """Long messages are shared. Short ones are copied for each pattern, until the subscriber is closed."""
@@ -412,6 +436,7 @@ def test_a_message_for_many_patterns(node, size, times, count, limit):
             assert harness.receive(s, lambda data: len(data) >= len(expected)) == expected
 
 
+@pytest.mark.real_time("memory")
 @pytest.mark.parametrize("requests, until, words", [
     ([("PSUBSCRIBE", "c*")], b":1\r\n", ("PUBLISH", "ch", KIB_TEXT * 1000)),
     ([("MONITOR",)], b"+OK\r\n", ("EXISTS", KIB_TEXT * 1000)),
@@ -427,6 +452,7 @@ def test_a_long_message_for_many_clients(node, requests, until, words):
             await_event("it has been queued", lambda: node.client.info("stats")["total_net_output_bytes"] > 2 * MIB)
 
 
+@pytest.mark.real_time("memory")
 @pytest.mark.parametrize("call", ["'GET', s", "'PUBLISH', '__key{a}', s", "'PUBLISH', '__key{b}', s"])
 def test_the_messages_of_a_script_count(node, call):
     node.client.config_set("notify-keyspace-events", "KEAm")
@@ -437,6 +463,7 @@ def test_the_messages_of_a_script_count(node, call):
         assert harness.receive(s, lambda data: data.endswith(b"\r\n\r\n")) == resp("pong", "")
 
 
+@pytest.mark.real_time("memory")
 def test_the_copies_of_many_small_messages_count(node):
     """They may fit into the worker's heap, but not once more into its arena and the proxy."""
     script = "local s = string.rep('x', 8000) for i = 1, 3800 do redis.call('PUBLISH', '{a}', s) end"
@@ -444,6 +471,7 @@ def test_the_copies_of_many_small_messages_count(node):
         assert answer_of(node.client, "EVAL", script, 1, "{a}") in (None, OOM_NODE)
 
 
+@pytest.mark.real_time("memory")
 def test_memory_of_a_long_key_name_goes_back(make_cluster):
     node = make_cluster(notify_keyspace_events="KA")
     writer, listener = node.client(), node.client().pubsub()

@@ -104,6 +104,7 @@ def test_documents_and_filters_are_kept_and_pass_verification(make_cluster):
 # ---- clients ----
 
 
+@pytest.mark.real_time("ptrace")
 def test_the_new_workers_are_loaded_before_the_pause(make_cluster):
     cluster = make_cluster(shards=2)
     command = begin_and_stop(cluster, 3, "begin_pause")
@@ -114,6 +115,7 @@ def test_the_new_workers_are_loaded_before_the_pause(make_cluster):
     reshard(cluster, 2)
 
 
+@pytest.mark.real_time("ptrace")
 def test_a_blocked_client_stays_ahead_of_many(make_cluster):
     """Its proxy is the last to register its clients with the new shard."""
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
@@ -177,6 +179,7 @@ def test_subscriptions_and_tracking(make_cluster):
             assert admin("SET", name, 1) == "OK" and events.read()[2] == name
 
 
+@pytest.mark.real_time("network")
 def test_unfinished_commands_and_replies(make_cluster, tmp_path):
     ca = Authority(tmp_path)
     cluster = make_cluster(shards=5, tls_port=harness.free_port(), tls_auth_clients="no", **ca.settings(None))
@@ -208,6 +211,7 @@ def test_unfinished_commands_and_replies(make_cluster, tmp_path):
     reshard(cluster, 5)
 
 
+@pytest.mark.real_time("races")
 def test_clients_get_no_error(make_cluster):
     cluster = make_cluster(shards=2, proxies=2, **logged())
     load = cluster.load(clients=10).await_running()
@@ -264,6 +268,7 @@ def test_the_copy_takes_no_memory_from_clients(make_cluster):
     assert "nothing was changed: not enough memory" in refusal(cluster, 3)
 
 
+@pytest.mark.real_time("kernel")
 def test_too_little_disk_space_is_refused(make_cluster, tmp_path):
     place = tmp_path / "node0"
     place.mkdir()

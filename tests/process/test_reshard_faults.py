@@ -43,6 +43,7 @@ def has_unsynced_exchange(disk):
     return kinds[-1:] == [EXCHANGE]
 
 
+@pytest.mark.real_time("ptrace")
 def test_the_power_fails_at_each_step(make_cluster, tmp_path):
     disk = Disk(tmp_path / "node0", seeded(), keeps=0)
     cluster = make_cluster(shards=2, environment=disk.environment, enable_debug_command="yes", **logged("always"))
@@ -60,6 +61,7 @@ def test_the_power_fails_at_each_step(make_cluster, tmp_path):
     reshard(cluster, 2)
 
 
+@pytest.mark.real_time("ptrace")
 @pytest.mark.parametrize("wal", ["yes", "no"], ids=["wal", "cache"])
 def test_systemd_keeps_the_memory_at_each_step(request, make_cluster, tmp_path, wal):
     """The INCR would run twice if a new worker read an old ring."""
@@ -87,6 +89,7 @@ def test_systemd_keeps_the_memory_at_each_step(request, make_cluster, tmp_path, 
     assert cluster.stop() == 0
 
 
+@pytest.mark.real_time("ptrace")
 @pytest.mark.parametrize("title, sig", [("worker: shard", signal.SIGSEGV), ("proxy: slot", signal.SIGKILL), ("--reshard", signal.SIGKILL)],
                          ids=["worker", "proxy", "builder"])
 def test_a_process_dies_at_each_stage(make_cluster, title, sig):
@@ -104,6 +107,7 @@ def test_a_process_dies_at_each_stage(make_cluster, title, sig):
     reshard(cluster, 2)
 
 
+@pytest.mark.real_time("ptrace")
 def test_a_failed_commit_ends_the_old_workers_before_their_successors_start(make_cluster):
     cluster = make_cluster(shards=2, enable_debug_command="yes", **logged())
     before, old = write(cluster, "key"), [cluster.pid("worker", shard) for shard in range(2)]
@@ -119,6 +123,7 @@ def test_a_failed_commit_ends_the_old_workers_before_their_successors_start(make
     assert (note_count(cluster), digest(cluster)) == (2, before)
 
 
+@pytest.mark.real_time("ptrace")
 @pytest.mark.parametrize("stage", long_or_short(STAGES, ["pause", "cut"]))
 def test_a_stop_during_the_switch_saves_a_cache(make_cluster, stage):
     cluster = make_cluster(shards=2, enable_debug_command="yes", save="3600 1")
@@ -133,6 +138,7 @@ def test_a_stop_during_the_switch_saves_a_cache(make_cluster, stage):
     assert digest(cluster) == before and cluster.stop() == 0
 
 
+@pytest.mark.real_time("races")
 def test_histories_through_random_reshards_and_kills(make_cluster):
     rng = seeded()
     cluster = make_cluster(shards=4, proxies=2, **logged())

@@ -85,6 +85,7 @@ def test_members_reshard_under_load(make_mesh, mode):
     assert await_equal(mesh) == before
 
 
+@pytest.mark.real_time("ptrace")
 @pytest.mark.parametrize("mode", MODES)
 def test_the_pause_lasts_until_the_peers_are_back(make_mesh, mode):
     mesh = make_mesh((2, 2), min_replicas_to_write=1, **MODES[mode])
@@ -102,6 +103,7 @@ def test_the_pause_lasts_until_the_peers_are_back(make_mesh, mode):
     assert subscriber.read()[2] == b"first"
 
 
+@pytest.mark.real_time("ptrace")
 @pytest.mark.parametrize("mode", harness.long_or_short([*MODES, "strong"], ["eventual", "causal", "strong"]))
 def test_every_subscriber_gets_every_message_once(make_mesh, mode):
     """One node publishes before, in and after the pause of another, and then through its own."""
@@ -143,6 +145,7 @@ def test_every_subscriber_gets_every_message_once(make_mesh, mode):
         assert list(iter(lambda s=subscriber: s.read()[2], b"end")) == sent[len(first):]
 
 
+@pytest.mark.real_time("ptrace")
 def test_a_strong_primary_keeps_its_clients_through_a_slow_switch(make_mesh):
     mesh = make_mesh((1, 1, 1), consistency="strong")
     node = await_event("a node takes writes", lambda: next((node for node in mesh if accepts(node, "n")), None))
@@ -160,6 +163,7 @@ def test_a_strong_primary_keeps_its_clients_through_a_slow_switch(make_mesh):
     assert client("PUBLISH", "news", "m") == 1 and subscriber.read()[2] == b"m"
 
 
+@pytest.mark.real_time("ptrace")
 @pytest.mark.parametrize("mode", ["primary", "strong"])
 def test_peers_stop_waiting_for_a_primary_that_is_killed_in_the_switch(make_mesh, mode):
     mesh = make_mesh((1, 1, 1), **MODES.get(mode, {"consistency": mode}))

@@ -4,6 +4,8 @@ import re
 import socket
 import subprocess
 
+import pytest
+
 import harness
 from harness import describe, long_or_short, percentile
 
@@ -36,6 +38,7 @@ def test_requests_wait_for_the_first_start(tmp_path):
             log.close()
 
 
+@pytest.mark.real_time("races")
 def test_restart_worker_under_load(make_cluster):
     cluster = make_cluster(shards=4, proxies=2)
     load = cluster.load(clients=50, probes=1, fill=long_or_short(1000000, 100000)).await_running()
@@ -56,6 +59,7 @@ def test_restart_worker_under_load(make_cluster):
     assert percentile(pauses, 0.999) < 10.0, "it was ended at its deadline"
 
 
+@pytest.mark.real_time("races")
 def test_the_pause_does_not_grow_with_the_data(make_cluster):
     """Nothing is loaded or walked when a shard changes hands. The pause itself is the machine's affair, so what counts
     is how much the successor has computed when it is ready."""
@@ -79,6 +83,7 @@ def test_the_pause_does_not_grow_with_the_data(make_cluster):
     assert least[many] < least[few] + 0.03
 
 
+@pytest.mark.real_time("races")
 def test_restart_worker_now(make_cluster):
     """--now is a kill: the successor rolls back what was open."""
     cluster = make_cluster(shards=2, proxies=1)
@@ -90,6 +95,7 @@ def test_restart_worker_now(make_cluster):
     load.stop_clean()
 
 
+@pytest.mark.real_time("races")
 def test_restart_with_a_deep_pipeline(make_cluster):
     """Ten thousand requests of each connection wait in sockets, proxies and rings meanwhile."""
     cluster = make_cluster(shards=2, proxies=1)
@@ -116,6 +122,7 @@ def test_answers_of_one_pipeline_come_in_order(make_cluster):
         sent += 10000
 
 
+@pytest.mark.real_time("races")
 def test_restart_proxy(make_cluster):
     """No client is disconnected, and no MSET is lost or halved."""
     cluster = make_cluster(shards=4, proxies=2, restart_deadline_ms=600000)
@@ -132,6 +139,7 @@ def test_restart_proxy(make_cluster):
         assert report["reconnects"] == report["unknown"] == 0
 
 
+@pytest.mark.real_time("races")
 def test_rolling_restart(make_cluster):
     cluster = make_cluster(shards=3, proxies=2, restart_deadline_ms=600000)
     load = cluster.load(clients=40, counters=63).await_running()

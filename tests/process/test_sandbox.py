@@ -17,6 +17,8 @@ import pytest
 from harness import await_event, descriptors, inject
 from monitoring import monitor_pid
 
+pytestmark = pytest.mark.real_time("sandbox")
+
 if platform.machine() != "x86_64":
     pytest.skip("inject knows the registers of x86-64 only", allow_module_level=True)
 

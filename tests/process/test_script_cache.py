@@ -118,6 +118,7 @@ def test_a_proxy_tracks_the_use_of_a_thousand_scripts(make_cluster):
     assert is_on_every_shard(cluster, other, COUNT, 2)
 
 
+@pytest.mark.real_time("cpu")
 def test_a_script_in_use_stays_while_another_shard_is_busy(make_cluster):
     cluster = make_cluster(shards=2, proxies=2, busy_reply_threshold=50)
     (user, slow), _ = connect(cluster, 2)
@@ -159,6 +160,7 @@ def test_called_scripts_are_bounded_and_evicted_by_last_use(make_cluster, shards
     assert call(other, "SCRIPT", "EXISTS", sha("return 0"), sha("return 700")) == [0, 1]
 
 
+@pytest.mark.real_time("cpu")
 def test_a_call_in_multi_counts_although_its_shard_is_busy(make_cluster):
     cluster = make_cluster(shards=2, proxies=2, busy_reply_threshold=50)
     (user, slow), _ = connect(cluster, 2)
@@ -197,6 +199,7 @@ def test_a_script_is_cached_while_a_shard_is_down(make_cluster, tmp_path, is_que
     assert is_on_every_shard(cluster, other, COUNT, 2)
 
 
+@pytest.mark.real_time("cpu")
 @pytest.mark.parametrize("shards", [2, 4])
 @pytest.mark.parametrize("is_busy", [False, True], ids=["down", "busy"])
 def test_a_lock_is_released_while_another_shard_is_unavailable(make_cluster, tmp_path, shards, is_busy):
@@ -224,6 +227,7 @@ def test_a_lock_is_released_while_another_shard_is_unavailable(make_cluster, tmp
     assert is_on_every_shard(cluster, user, COUNT, shards)
 
 
+@pytest.mark.real_time("cpu")
 @pytest.mark.parametrize("form", ["EVAL", "EVALSHA", "EXISTS"])
 def test_a_command_without_keys_prefers_an_occupied_shard_to_a_busy_one(make_cluster, form):
     cluster = make_cluster(shards=2, proxies=2, busy_reply_threshold=50)
@@ -243,6 +247,7 @@ def test_a_command_without_keys_prefers_an_occupied_shard_to_a_busy_one(make_clu
     release(slow, user)
 
 
+@pytest.mark.real_time("cpu")
 def test_a_script_is_cached_while_the_ring_of_a_busy_shard_is_full(make_cluster):
     cluster = make_cluster(shards=2, proxies=2, busy_reply_threshold=50, ring_bytes=65536)
     (user, slow), _ = connect(cluster, 2)

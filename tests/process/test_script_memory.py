@@ -26,6 +26,7 @@ def load_until_refused(client, kind, kib):
     return None
 
 
+@pytest.mark.real_time("memory")
 @pytest.mark.parametrize("kind, kib", [("SCRIPT", 100), ("SCRIPT", 4), ("FUNCTION", 100)])
 def test_loaded_code_of_a_cache_gets_a_share(make_cluster, kind, kib):
     node = Node(make_cluster)
@@ -39,6 +40,7 @@ def test_loaded_code_of_a_cache_gets_a_share(make_cluster, kind, kib):
     node.check()
 
 
+@pytest.mark.real_time("memory")
 def test_a_restore_beyond_the_share_restores_nothing(make_cluster):
     node = Node(make_cluster, "noeviction")
     node.client.config_set("node-memory", str(4 * LIMIT))
@@ -58,6 +60,7 @@ def test_a_restore_beyond_the_share_restores_nothing(make_cluster):
     assert node.client.info("stats")["evicted_keys"] == 0
 
 
+@pytest.mark.real_time("memory")
 @pytest.mark.parametrize("kind", ["SCRIPT", "FUNCTION"])
 def test_loaded_code_stops_where_data_stops(make_cluster, kind):
     node = Node(make_cluster, "noeviction")
@@ -88,6 +91,7 @@ def hoard(client):
     assert heap(client) > 8 * MIB
 
 
+@pytest.mark.real_time("memory")
 def test_a_removed_library_returns_its_variables(make_cluster):
     node = Node(make_cluster, "noeviction")
     client = node.client
@@ -113,6 +117,7 @@ def test_a_flush_on_a_peer_returns_the_variables(make_mesh):
     await_event("the heap is freed", lambda: heap(b.redis) < MIB, every=0.02)
 
 
+@pytest.mark.real_time("memory")
 def test_the_variables_of_libraries_displace_no_keys(make_cluster):
     node = Node(make_cluster)
     node.client.function_load(hoarder("big"))

@@ -76,6 +76,7 @@ def test_an_earlier_command_does_not_find_the_script_of_a_later_one(cluster, for
         assert (by_text, by_sha) == ([reply] if is_queued else reply, number)
 
 
+@pytest.mark.real_time("cpu")
 def test_commands_behind_a_slow_script_of_their_connection_are_not_busy(cluster):
     (wire,), (other,) = connect(cluster, 1)
     key = cluster.keys_on(0, 1)[0]

@@ -81,6 +81,7 @@ def test_deleting_keys_one_by_one_takes_few_round_trips(cluster):
     assert client.dbsize() == 1
 
 
+@pytest.mark.real_time("cpu")
 def test_the_error_of_a_deferred_command_ends_the_script_in_its_place(cluster):
     client, (near, far) = cluster.client(), (cluster.keys_on(shard, 1)[0] for shard in range(2))
     client.set(far, "text")
@@ -114,6 +115,7 @@ def test_a_known_script_is_loaded_without_the_shards_until_it_is_flushed(cluster
         assert "Error compiling" in str(call(wire, "SCRIPT", "LOAD", "return return"))
 
 
+@pytest.mark.real_time("network")
 @pytest.mark.parametrize("cause", ["a deferred command fails", "a key is undeclared"])
 def test_a_script_is_retried_after_its_connection_was_reset(cluster, cause):
     (wire, same_proxy), _ = connect(cluster, 2)

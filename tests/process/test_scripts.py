@@ -68,6 +68,7 @@ def begin_to_count(cluster, keys):
         turns *= 4
 
 
+@pytest.mark.real_time("cpu")
 def test_a_worker_dies_in_a_script(cluster):
     """Its successor undoes what was written, and runs the script again: with keys of all shards, the home's."""
     keys, client = keys_of(cluster), cluster.client()
@@ -78,6 +79,7 @@ def test_a_worker_dies_in_a_script(cluster):
     assert client.mget(keys) == ["2"] * len(keys)
 
 
+@pytest.mark.real_time("cpu")
 @pytest.mark.parametrize("loop", [FOREVER, "while redis.call('EXISTS', KEYS[#KEYS]) do end"], ids=["alone", "asking"])
 def test_workers_are_replaced_in_a_script_of_all_shards(cluster, loop):
     """The one that runs it, and those that hold still for it, or are asked all the time: none waits for its end, or it
@@ -97,6 +99,7 @@ def test_workers_are_replaced_in_a_script_of_all_shards(cluster, loop):
     assert all(cluster.shard_info(shard)["starts_cold"] == 0 for shard in range(cluster.shards))
 
 
+@pytest.mark.real_time("cpu")
 def test_a_worker_is_replaced_in_a_script(cluster):
     """It does not wait for the end of the script for ever."""
     keys, client = keys_of(cluster), cluster.client()
@@ -111,6 +114,7 @@ def test_a_worker_is_replaced_in_a_script(cluster):
     assert client.get(keys[0]) is None
 
 
+@pytest.mark.real_time("cpu")
 def test_another_shard_dies_in_a_script(cluster):
     """Of a script over all shards; nothing of the attempt is left, and it is run again."""
     if cluster.shards == 1:
@@ -124,6 +128,7 @@ def test_another_shard_dies_in_a_script(cluster):
     assert client.mget(keys) == ["2"] * len(keys)
 
 
+@pytest.mark.real_time("cpu")
 def test_what_needs_no_key_runs_beside_a_script(make_cluster):
     """Also new texts, though the ring of the shard that is busy is full."""
     cluster = make_cluster(shards=2, proxies=1, busy_reply_threshold=300, ring_bytes=64 << 10)
@@ -223,6 +228,7 @@ def spin_on(cluster, shards):
     return keys
 
 
+@pytest.mark.real_time("cpu")
 @pytest.mark.parametrize("shards", [[1], [0, 1]])
 def test_proxies_are_replaced_while_a_script_runs(make_cluster, shards):
     """Else nobody could kill it."""
@@ -235,6 +241,7 @@ def test_proxies_are_replaced_while_a_script_runs(make_cluster, shards):
     assert cluster.client().mset(dict.fromkeys(keys, 1))
 
 
+@pytest.mark.real_time("cpu")
 def test_a_script_does_not_outlive_the_supervisor_behind_another_message(make_cluster):
     cluster = make_cluster(shards=2)
     worker = cluster.pid("worker", 1)

@@ -1,4 +1,6 @@
 """While FT.ALTER indexes new fields, the old ones answer exactly and the new ones wait (ADR 201)."""
+import pytest
+
 from harness import await_event
 from support.search import Client, repeating
 
@@ -34,6 +36,7 @@ def test_every_use_of_a_new_field_waits(make_cluster):
         assert call.count("h", "@u:new") == 1500 and call.redis.execute_command(*line.split(" ")) == first, line
 
 
+@pytest.mark.real_time("races")
 def test_no_write_is_missed_at_the_switch(make_cluster):
     node = make_cluster(3)
     call = Client(node)

@@ -87,6 +87,7 @@ def test_expired_and_evicted_keys_are_not_found(start):
     assert call.count() == 0
 
 
+@pytest.mark.real_time("races")
 @pytest.mark.parametrize("padding", [1, 100_000])
 def test_a_reply_shows_one_instant_although_its_hits_keep_changing(start, padding):
     """Each transaction renames one hit, and gives all the same number in an indexed field and in another."""
@@ -106,6 +107,7 @@ def test_a_reply_shows_one_instant_although_its_hits_keep_changing(start, paddin
     assert call.rescans() == 0
 
 
+@pytest.mark.real_time("races")
 def test_an_aggregation_loads_all_keys_as_of_one_instant(start):
     node, call = start()
     rng, count = seeded(), long_or_short(1_000_000, 10000)
@@ -155,6 +157,7 @@ def test_a_full_ring_delays_no_write_and_loses_none(start):
     await_event("the scan is counted", lambda: call.rescans() == 1)
 
 
+@pytest.mark.real_time("cpu")
 def test_searches_finish_while_writers_are_faster_than_indexing(start):
     node, call = start(2)
     call("FT.CREATE h PREFIX 1 d: SCHEMA text TEXT n NUMERIC")

@@ -162,6 +162,7 @@ def test_deleting_documents_brings_a_node_below_a_lower_limit(make_cluster):
     assert client.execute_command(*COUNT) == [1000]
 
 
+@pytest.mark.real_time("cpu")
 @pytest.mark.parametrize("count, size, limit", [(1, 3 * MIB, "128mb"), (4000, 8000, "8gb")], ids=["a large document", "a load"])
 def test_an_index_that_lags_delays_no_search_of_another(make_cluster, tmp_path, count, size, limit):
     """The first document never gets indexed. The load must be held long before it has filled the queues."""
@@ -185,6 +186,7 @@ def test_an_index_that_lags_delays_no_search_of_another(make_cluster, tmp_path, 
     node.kill("search", 0)
 
 
+@pytest.mark.real_time("cpu")
 @pytest.mark.skipif(long_or_short(False, True), reason="it keeps two CPUs busy")
 def test_searches_finish_while_a_peer_writes_faster_than_indexing(make_mesh):
     writer, reader = make_mesh([1, 1], writers="any", search_wait_ms=30000, worker_stall_ms=600000, peer_backlog_size="1gb")

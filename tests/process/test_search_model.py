@@ -139,6 +139,7 @@ class Writer:
             self.acknowledged += 1
 
 
+@pytest.mark.real_time("races")
 @pytest.mark.parametrize("shards, kind, algorithm", [(2, Json, "FLAT"), (5, Hashes, "HNSW")])
 def test_a_search_sees_the_state_after_some_concurrent_transaction(make_cluster, shards, kind, algorithm):
     rng = seeded()

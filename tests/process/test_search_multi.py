@@ -396,6 +396,7 @@ def cpu_seconds(pid):
     return sum(map(int, Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[11:13])) / os.sysconf("SC_CLK_TCK")
 
 
+@pytest.mark.real_time("cpu")
 @pytest.mark.parametrize("first, names", [("PING", ["h", "alias"]), ("FT.CONFIG SET MINPREFIX 2", "h"), ("FLUSHALL; " + HASHES, "h")],
                          ids=["early", "late", "whole"])
 def test_the_cost_of_alternating_writes_and_searches_is_linear(make_cluster, first, names):
@@ -417,6 +418,7 @@ def test_the_cost_of_alternating_writes_and_searches_is_linear(make_cluster, fir
 FIRSTS = {"early": "PING", "late": "FT.CONFIG SET MINPREFIX 2", "altered": "FT.ALTER {} SCHEMA ADD $.more TAG"}
 
 
+@pytest.mark.real_time("cpu")
 @pytest.mark.parametrize("first", FIRSTS)
 @pytest.mark.parametrize("index", ["h", "j"])
 def test_the_cost_of_a_search_between_writes_is_not_that_of_the_value(make_cluster, first, index):
@@ -539,6 +541,7 @@ def test_a_long_transaction_shares_its_index(make_cluster):
             assert replies[2::2] == [[1, ["sum", str(7 + i)]] for i in range(300)]
 
 
+@pytest.mark.real_time("races")
 def test_a_search_after_writes_with_concurrent_writers(make_cluster):
     node = make_cluster(3, 2)
     call = prepared(node)

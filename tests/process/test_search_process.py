@@ -71,6 +71,7 @@ def test_the_process_runs_only_while_there_is_an_index(make_cluster):
     indexed(node)
 
 
+@pytest.mark.real_time("sandbox")
 def test_it_is_sandboxed_and_writes_only_its_own_pages(make_cluster):
     node = make_cluster()
     indexed(node)
@@ -188,6 +189,7 @@ def test_searches_fail_while_it_is_stopped(make_cluster):
     assert client.execute_command(*COUNT) == [3]
 
 
+@pytest.mark.real_time("cpu")
 def test_a_slow_search_delays_nobody_and_ends_with_its_client(make_cluster):
     node, client = slow_node(make_cluster)
     s = send_search(node, client, resp(*SLOW))
@@ -325,6 +327,7 @@ def test_an_index_that_does_not_fit_fails_until_it_does(make_cluster):
     assert client.execute_command(*big) == [6000]
 
 
+@pytest.mark.real_time("network")
 @pytest.mark.parametrize("options", harness.long_or_short([[], ["WITHSUFFIXTRIE"]], [["WITHSUFFIXTRIE"]]))
 def test_a_pipeline_that_fills_the_node_leaves_room_for_its_index(make_cluster, options):
     client = make_cluster(maxmemory=0, node_memory="48mb").client()
@@ -343,6 +346,7 @@ def fill_node(client):
     return (client.dbsize() - before) * 100000
 
 
+@pytest.mark.real_time("cpu")
 @pytest.mark.parametrize("limits", [{"maxmemory": 0, "node_memory": "64mb"}, {"maxmemory": "40mb"}], ids=["node-memory", "maxmemory"])
 def test_an_index_keeps_its_memory_until_it_is_rebuilt(make_cluster, tmp_path, limits):
     program = with_bug(tmp_path / "bin", "index_document", "loop") / "bulkhead-search"
@@ -366,6 +370,7 @@ def test_an_index_keeps_its_memory_until_it_is_rebuilt(make_cluster, tmp_path, l
     assert fill_node(node.client()) < size / 2
 
 
+@pytest.mark.real_time("cpu")
 def test_a_node_that_is_indexing_is_no_successor_and_delays_a_restart(make_mesh, tmp_path):
     mesh = make_mesh([1, 1, 1], start=False, writers="primary", worker_stall_ms=600000)
     for node, priority in zip(mesh, (1, 2, 3)):
@@ -448,6 +453,7 @@ def test_a_document_that_could_never_be_indexed_is_counted(make_cluster):
     assert figure(client, "headroom_bytes") == 0
 
 
+@pytest.mark.real_time("memory")
 @pytest.mark.parametrize("kind", ["TEXT", "TAG"])
 def test_a_document_of_unique_words_stays_within_node_memory(make_cluster, kind):
     node = make_cluster(maxmemory=0, node_memory="96mb")
@@ -462,6 +468,7 @@ def test_a_document_of_unique_words_stays_within_node_memory(make_cluster, kind)
     assert client.execute_command(*COUNT) == [1]
 
 
+@pytest.mark.real_time("cpu")
 def test_few_documents_wait_for_a_slow_index(make_cluster, tmp_path):
     """The names of 4,000 keys fit into the largest window."""
     node = make_cluster(1, programs=with_bug(tmp_path / "bin", "index_document", "loop"), worker_stall_ms=600000, node_memory="8gb")

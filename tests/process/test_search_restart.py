@@ -107,6 +107,7 @@ def test_indexes_follow_a_change_of_the_placement_rule(make_cluster):
     assert before != answers(call) == rebuilt_answers(node, call) and node.log().count(LOADED) == 2
 
 
+@pytest.mark.real_time("races")
 @pytest.mark.parametrize("event", ["upgrade", "restart search"])
 def test_writes_during_the_restart_reach_the_indexes(make_cluster, event):
     node = make_cluster(2)
@@ -247,6 +248,7 @@ def test_a_cancelled_upgrade_leaves_no_file(make_cluster):
     assert node.process.wait(60) == 0 and [file.name for file in node.directory.glob("search*")] == ["search.cache"]
 
 
+@pytest.mark.real_time("cpu")
 def test_an_awaited_index_is_built_beside_one_that_makes_no_progress(make_cluster, tmp_path):
     programs, install = programs_with_bug(tmp_path, "text_index_update")
     node = make_cluster(2, programs=programs, worker_stall_ms=600000, search_wait_ms=30000)

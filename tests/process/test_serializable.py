@@ -33,6 +33,7 @@ def run_with_kills(cluster, workload, rng, roles):
     assert "has not answered for" not in cluster.log(), "shards have waited for each other until a deadline"
 
 
+@pytest.mark.real_time("races")
 def test_with_kills_of_workers(make_cluster):
     rng = seeded()
     cluster = make_cluster(shards=SHARDS, proxies=2)
@@ -40,12 +41,14 @@ def test_with_kills_of_workers(make_cluster):
     assert all(cluster.shard_info(s)["starts_cold"] == 0 for s in range(SHARDS))
 
 
+@pytest.mark.real_time("races")
 def test_with_kills_of_workers_and_proxies(make_cluster):
     rng = seeded()
     cluster = make_cluster(shards=SHARDS, proxies=2)
     run_with_kills(cluster, Workload(cluster, rng, may_lose_connection=True), rng, ["worker", "proxy"])
 
 
+@pytest.mark.real_time("races")
 def test_pipelines_with_kills(make_cluster):
     rng = seeded()
     cluster = make_cluster(shards=SHARDS, proxies=2)
@@ -57,6 +60,7 @@ def test_pipelines_with_kills(make_cluster):
 RULES = {"order.horizon": ["pipeline", "append", "read"], "watch": COMMANDS}
 
 
+@pytest.mark.real_time("races")
 @pytest.mark.parametrize("rule", RULES)
 def test_a_broken_rule_is_found(make_cluster, fault_programs, rule):
     """Sooner or later somebody sees it; sooner if the shards are not equally fast."""

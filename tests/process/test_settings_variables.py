@@ -69,6 +69,7 @@ def test_checked(tmp_path, variables, status, message):
     assert code == status and message in output and "hunter" not in output
 
 
+@pytest.mark.real_time("kernel")
 @pytest.mark.parametrize("host, node_id", [("bulkhead-0", 1), ("a-1-17.db-3.svc", 18), ("db-007", 8), ("db-4094", 4095), ("db-4095", None),
                                            ("3f2a9c81b123", None), ("db-", None), ("db-1a", None), ("db.zone-1", None)])
 def test_node_id_from_the_host_name(tmp_path, host, node_id):

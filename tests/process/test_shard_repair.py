@@ -204,6 +204,7 @@ def test_refused_with_a_single_copy(make_mesh):
     node.crash()
 
 
+@pytest.mark.real_time("races")
 @pytest.mark.parametrize("mode", long_or_short(["any", "causal", "primary", "strong"], ["strong"]))
 def test_under_load_and_kills(make_mesh, mode):
     """No node answers from the incomplete copy, and every write that a peer had confirmed stays."""

@@ -15,6 +15,7 @@ from support.processes import stopped_pid
 PUBLICATION_S = 25
 
 
+@pytest.mark.real_time("races")
 def test_stopped_worker_holds_only_its_shard(make_cluster):
     """Clients of other shards go on; those of the stopped one wait and are answered afterwards."""
     cluster = make_cluster(shards=4, proxies=2)
@@ -31,6 +32,7 @@ def test_stopped_worker_holds_only_its_shard(make_cluster):
     load.stop_clean()
 
 
+@pytest.mark.real_time("ptrace")
 def test_a_key_that_expires_while_its_worker_stands_still(make_cluster):
     """Wherever that is, here between two looks for requests: one that came afterwards does not find the key."""
     cluster = make_cluster(shards=1, proxies=1)
@@ -53,6 +55,7 @@ def test_a_key_that_expires_while_its_worker_stands_still(make_cluster):
     assert harness.receive_line(late) == b":0\r\n"
 
 
+@pytest.mark.real_time("races")
 def test_stopped_worker_during_multis(make_cluster):
     """MSETs wait for a stopped participant, and are whole when it goes on."""
     cluster = make_cluster(shards=4, proxies=2)
@@ -64,6 +67,7 @@ def test_stopped_worker_during_multis(make_cluster):
     load.stop_clean()
 
 
+@pytest.mark.real_time("races")
 def test_worker_that_stands_still_is_replaced(make_cluster):
     """After worker-stall-ms it is aborted, then killed; the successor is warm, nobody gets an error."""
     cluster = make_cluster(shards=2, proxies=1, worker_stall_ms=3000, worker_stall_warn_ms=1000)
@@ -80,6 +84,7 @@ def test_worker_that_stands_still_is_replaced(make_cluster):
     assert cluster.slot("worker", 0)["start"] == "warm"
 
 
+@pytest.mark.real_time("races")
 def test_stopped_proxy_holds_only_its_clients(make_cluster):
     """Whatever it was doing: stopped in the microseconds of a publication, it is killed before the others
     have waited long; stopped anywhere else, it goes on afterwards as if nothing had been."""
@@ -121,6 +126,7 @@ def load_on_proxies(cluster, may_lose):
                         mix="mset=6,mget=3,set=1,get=1,incr=2").await_running()
 
 
+@pytest.mark.real_time("ptrace")
 @pytest.mark.parametrize("at", ["bakery_sent", "bakery_end"])
 def test_proxy_stopped_in_the_middle_of_a_publication(make_cluster, at):
     """The others' multis must come after it, so they wait for it; but not longer than it takes to see that
@@ -143,6 +149,7 @@ def test_proxy_stopped_in_the_middle_of_a_publication(make_cluster, at):
     assert all(r["deaths"] == 0 for r in cluster.status()["roles"] if r["role"] == "worker")
 
 
+@pytest.mark.real_time("ptrace")
 def test_open_publication_holds_up_only_what_comes_after_it(make_cluster):
     """A multi that is in one ring and not yet in another: the shards wait with that ring, and serve the
     others as long as nothing in them has to come after it."""
@@ -185,6 +192,7 @@ def publish_until_stopped(s, pid, request):
     await_event("it stands still in a publication", stands_still)
 
 
+@pytest.mark.real_time("races")
 def test_stopped_supervisor_is_not_missed(make_cluster):
     """Traffic needs no supervisor. A worker that dies meanwhile comes back when it goes on."""
     cluster = make_cluster(shards=2, proxies=2)
@@ -203,6 +211,7 @@ def test_stopped_supervisor_is_not_missed(make_cluster):
     assert all(r["deaths"] == 0 for r in cluster.status()["roles"] if r["role"] == "proxy")
 
 
+@pytest.mark.real_time("cpu")
 def test_a_dead_coordinator_frees_its_participants_without_the_supervisor(make_cluster):
     cluster = make_cluster(shards=2, busy_reply_threshold=10)
     (near,), (far,) = cluster.keys_on(1, 1), cluster.keys_on(0, 1)
@@ -274,6 +283,7 @@ def test_supervisor_is_found_by_its_name(make_cluster):
             assert f.read() == name + "\n"
 
 
+@pytest.mark.real_time("races")
 def test_sigterm_under_load(make_cluster):
     cluster = make_cluster(shards=4, proxies=2)
     load = cluster.load(clients=50, pipeline=16).await_running()
@@ -348,6 +358,7 @@ def test_sighup_reloads_all_or_nothing(make_cluster):
     assert all(r["deaths"] == 0 for r in cluster.status()["roles"])
 
 
+@pytest.mark.real_time("races")
 def test_reload_under_load(make_cluster):
     cluster = make_cluster(shards=2, proxies=2, config=CONFIG.format(maxclients=500))
     load = cluster.load(clients=20, probes=1).await_running()
@@ -358,6 +369,7 @@ def test_reload_under_load(make_cluster):
     load.stop_clean()
 
 
+@pytest.mark.real_time("races")
 @pytest.mark.parametrize("is_loaded, is_stopped", [(False, False), (True, False), (False, True)])
 def test_children_do_not_outlive_the_supervisor(make_cluster, is_loaded, is_stopped):
     cluster = make_cluster(shards=4, proxies=2)

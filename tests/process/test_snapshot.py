@@ -133,6 +133,7 @@ def test_every_kind_of_write_is_a_change(make_cluster):
         assert persistence(client)["rdb_changes_since_last_save"] > before, words
 
 
+@pytest.mark.real_time("races")
 def test_shards_are_saved_at_one_point_in_time(make_cluster):
     cluster = make_cluster(shards=4, proxies=2, checkpoint_rate="2mb")
     add_ballast(cluster.client())
@@ -144,6 +145,7 @@ def test_shards_are_saved_at_one_point_in_time(make_cluster):
         check_prefix(restarted(cluster), at_least)
 
 
+@pytest.mark.real_time("races")
 def test_a_worker_is_killed_during_a_save(make_cluster):
     cluster = make_cluster(shards=2, checkpoint_rate="1kb")
     client = cluster.client()
@@ -168,6 +170,7 @@ def test_save_points(make_cluster):
     assert persistence(client)["rdb_changes_since_last_save"] == 0
 
 
+@pytest.mark.real_time("races")
 @pytest.mark.parametrize("points, words", [("3600 1", None), ("3600 1", ()), ("", ("SAVE",)), ("", ("SAVE", "FORCE"))])
 def test_a_shutdown_saves_every_acknowledged_write(make_cluster, points, words):
     cluster = make_cluster(shards=2, proxies=2, save=points)

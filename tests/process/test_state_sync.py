@@ -119,6 +119,7 @@ def revoke_roles_during_a_state_sync(mesh, writer, replica):
     assert replica.redis.exists(*users) == 0
 
 
+@pytest.mark.real_time("races")
 @pytest.mark.parametrize("writers", ["primary", "any"])
 def test_a_replica_keeps_no_member_of_a_set_that_vanishes_while_it_catches_up(make_mesh, writers):
     mesh = make_mesh([1, 1, 1], enable_debug_command="yes", writers=writers)
@@ -126,6 +127,7 @@ def test_a_replica_keeps_no_member_of_a_set_that_vanishes_while_it_catches_up(ma
     revoke_roles_during_a_state_sync(mesh, writer, next(node for node in mesh if node is not writer))
 
 
+@pytest.mark.real_time("races")
 @pytest.mark.parametrize("old, has_room", [("writer", True), ("writer", False), ("replica", True)])
 def test_sets_vanish_during_a_state_sync_with_the_last_release(make_mesh, released, old, has_room):
     writer, replica = mesh = make_mesh([1, 1], start=False, enable_debug_command="yes", writers="any", colocate="default",

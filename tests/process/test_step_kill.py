@@ -1,7 +1,11 @@
 """A worker that dies at any instruction leaves exactly the state before the request, or exactly the state after."""
 import random
 
+import pytest
+
 from harness import environment_seed, long_or_short, step_kill
+
+pytestmark = pytest.mark.real_time("ptrace")
 
 
 def test_every_write_command_at_every_nth_instruction():

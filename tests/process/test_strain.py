@@ -27,6 +27,7 @@ def await_health(node, text):
     await_event(f"the health of node {node.node_id} says {text}", lambda: text in node._admin("health")[1], every=0.1)
 
 
+@pytest.mark.real_time("network")
 def test_a_link_that_is_too_narrow(make_mesh):
     """tests/sim/test_primary.c shows that a primary keeps its lease meanwhile."""
     a, b = mesh = make_mesh([1, 1], relayed=True, relay=SlowRelay, node_memory="128mb")
@@ -46,6 +47,7 @@ def test_a_link_that_is_too_narrow(make_mesh):
     await_event("the cause is gone", lambda: a.peer(2)["lag_cause"] == "", every=0.05)
 
 
+@pytest.mark.real_time("network")
 @pytest.mark.parametrize("mode", [{"consistency": "strong"}, {"writers": "primary"}], ids=["strong", "primary"])
 def test_a_value_that_takes_seconds_to_send_keeps_the_primary(make_mesh, mode):
     """tests/sim/test_links.c has other loads and modes."""
@@ -108,6 +110,7 @@ def test_a_member_with_a_wrong_clock(make_mesh, tmp_path, writers, shift):
     await_event("it has caught up", lambda: wrong.client().mget("session", "meanwhile") == ["v", "v"], every=0.05)
 
 
+@pytest.mark.real_time("memory")
 def test_a_member_that_merges_too_slowly_stays_within_its_memory(make_mesh):
     a, b = make_mesh([1, 1], node_memory="128mb", worker_stall_ms=600000)
     worker, gossip = b.pid("worker"), b.pid("gossip")

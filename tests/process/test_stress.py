@@ -6,6 +6,7 @@ import pytest
 from harness import environment_seed, long_or_short
 
 
+@pytest.mark.real_time("races")
 @pytest.mark.parametrize("program", ["ring_stress", "tx_kill", "reader_stress"])
 def test_stress(program):
     seed = environment_seed()

@@ -7,6 +7,8 @@ from consistency import faults, trial
 from monitoring import program
 from support.applications import provide
 
+pytestmark = pytest.mark.real_time("kernel")
+
 LONG_S = 450  # for each of four clusters
 EVERYTHING = faults.NETWORK + faults.PROCESSES + faults.DISKS + 2 * faults.SCENARIOS + faults.PLANNED
 

@@ -79,6 +79,7 @@ def test_a_replica_frees_a_deleted_queue_before_it_copies_the_next(make_mesh):
     await_reply([primary, late], STRONG_JOBS, "LLEN", name)
 
 
+@pytest.mark.real_time("memory")
 def test_a_full_replica_copies_a_queue_with_one_large_job(make_mesh):
     """The job arrives near the end, when there is room for only one more copy of it."""
     mesh = start_with_key(make_mesh, (2, 2, 2), **TIGHT_STRONG)
@@ -104,6 +105,7 @@ def test_a_full_replica_copies_a_queue_with_one_large_job(make_mesh):
     await_reply([primary], 1, "DEL", "jobs")
 
 
+@pytest.mark.real_time("memory")
 def test_gossip_returns_the_buffers_of_large_writes(make_mesh):
     mesh = start_with_key(make_mesh, (2, 2, 2), **TIGHT_STRONG)
     primary = primary_of(mesh)

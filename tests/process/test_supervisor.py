@@ -218,6 +218,7 @@ def test_banner_names_address_and_shape(node):
         pass
 
 
+@pytest.mark.real_time("sandbox")
 def test_roles_are_born_with_five_descriptors(node):
     for role, slot in (("worker", 0), ("worker", 1), ("proxy", 0)):
         assert "fds 0 1 2 3 4" in node.heard(role, slot)
@@ -1103,6 +1104,7 @@ def test_descriptors_and_processes_do_not_grow(node):
     assert len(open(f"/proc/{node.proc.pid}/maps").readlines()) <= maps + 2
 
 
+@pytest.mark.real_time("races")
 def test_random_violence(make_node):
     """Whatever happens to roles in whatever order: in the end all are up and nothing has leaked."""
     seed = environment_seed()

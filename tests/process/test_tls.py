@@ -415,6 +415,7 @@ def test_a_burst_of_handshakes_is_queued(make_node, ca):
     assert stats["tls_handshakes"] == 60 and stats["tls_handshake_budget_exhausted"] > 0
 
 
+@pytest.mark.real_time("cpu")
 def test_handshakes_run_in_a_background_thread(make_node, ca):
     node, context = make_node(), ca.context()
     threads = {(t / "comm").read_text().strip(): t for t in Path(f"/proc/{node.pid('proxy')}/task").iterdir()}
@@ -450,6 +451,7 @@ def memory_of(pid, dumped_only):
                 yield os.pread(memory.fileno(), int(end, 16) - int(start, 16), int(start, 16))
 
 
+@pytest.mark.real_time("memory")
 def test_the_private_key_stays_out_of_core_dumps_and_workers(make_node, ca):
     identity = ca.issue("rsa", key=RSA)
     text = openssl("rsa", "-in", identity.key, "-noout", "-text").decode()

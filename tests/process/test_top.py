@@ -51,6 +51,7 @@ def test_top_needs_no_password_and_shows_the_busy_shard(make_cluster):
     assert "\033" not in out
 
 
+@pytest.mark.real_time("kernel")
 @pytest.mark.parametrize("key", [b"q", None], ids=["q", "SIGTERM"])
 def test_top_on_a_terminal(make_cluster, key):
     node = make_cluster()

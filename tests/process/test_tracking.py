@@ -199,6 +199,7 @@ class Scene:
               f"{sum(w.writes for w in self.writers)} writes")
 
 
+@pytest.mark.real_time("races")
 def test_kill_9_of_workers(make_cluster):
     cluster = make_cluster(shards=SHARDS, proxies=2)
     scene = Scene(cluster)
@@ -213,6 +214,7 @@ def test_kill_9_of_workers(make_cluster):
     assert {c.lives for c in scene.caches} == {1}, "a cache was disconnected"
 
 
+@pytest.mark.real_time("races")
 def test_kill_9_of_a_proxy(make_cluster):
     """Its clients begin anew; those of the other one go on."""
     cluster = make_cluster(shards=SHARDS, proxies=2)

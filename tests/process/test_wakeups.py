@@ -4,8 +4,12 @@ import signal
 import time
 from pathlib import Path
 
+import pytest
+
 from harness import await_event, receive, resp, status_kib
 from support.wakeups import wakeups, write_steadily
+
+pytestmark = pytest.mark.real_time("cpu")
 
 
 def system_calls(pid, kind):

@@ -1,6 +1,7 @@
 """A pytest plugin that prints the CPU time of each test file. Unlike a duration, it depends little on the machine's load.
 
-It includes the processes that the tests have waited for, and so not the children of a supervisor that was killed."""
+It includes the processes that the tests have waited for, and so not the children of a supervisor that was killed.
+A test adds the time of other processes as the property "cpu_seconds"."""
 import collections
 import os
 
@@ -28,7 +29,7 @@ def pytest_runtest_makereport(item):
 
 def pytest_runtest_logreport(report):
     if report.when == "teardown":
-        seconds_by_file[report.fspath] += report.cpu_seconds
+        seconds_by_file[report.fspath] += report.cpu_seconds + dict(report.user_properties).get("cpu_seconds", 0)
 
 
 @pytest.hookimpl(tryfirst=True)

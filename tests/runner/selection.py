@@ -34,13 +34,19 @@ def quick_tests(config, ids):
     return quick
 
 
+def needs_another_build(item):
+    """Such a test is never in the quick tier, even if an entry names its file."""
+    return item.get_closest_marker("fault") or item.get_closest_marker("upgrade")
+
+
 @pytest.hookimpl(hookwrapper=True)
 def pytest_collection_modifyitems(config, items):
+    collected = {item.nodeid for item in items}
     yield  # A conftest.py marks a test according to the others that exist, and -m then removes some.
     ids = {item.nodeid for item in items}
     if config.option.tier:
-        quick = quick_tests(config, ids)
-        ids = quick if config.option.tier == "quick" else ids - quick
+        quick = quick_tests(config, collected) - {item.nodeid for item in items if needs_another_build(item)}
+        ids = ids & quick if config.option.tier == "quick" else ids - quick
     named = set(config.option.only_from.read_text("utf-8").splitlines()) if config.option.only_from else set()
     if named and named <= ids:
         ids = named

@@ -6,7 +6,7 @@ import socket
 from pathlib import Path
 
 ROOT = Path("/run")  # a private tmpfs, so that every run has the same paths and inode numbers
-HOSTS_MAX, PROCESSES_MAX, OPEN_FILES = 8, 256, 4096
+HOSTS_MAX, PROCESSES_MAX, OPEN_FILES = 8, 256, 16384
 PR_SET_CHILD_SUBREAPER, PR_SET_THP_DISABLE, MS_REMOUNT, MS_BIND = 36, 41, 32, 4096
 
 library = ctypes.PyDLL(None, use_errno=True)
@@ -41,7 +41,8 @@ def _begin():
     mount("/proc/meminfo", flags=MS_BIND, source=ROOT / "meminfo")
     socket.sethostname("simulator")
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
-    resource.setrlimit(resource.RLIMIT_NOFILE, (OPEN_FILES, OPEN_FILES))
+    open_files = min(OPEN_FILES, resource.getrlimit(resource.RLIMIT_NOFILE)[1])
+    resource.setrlimit(resource.RLIMIT_NOFILE, (open_files, open_files))
     library.prctl(PR_SET_THP_DISABLE, 1, 0, 0, 0)
     os.chdir(ROOT)
     os.environ["SIMULATOR_JOIN"] = "1"

@@ -19,6 +19,7 @@ OOM_NODE = "OOM command not allowed when used memory > 'node-memory'."
 
 def resident(pids):
     """A sanitizer multiplies private memory, so then it is left out."""
+    harness.require_real_time("memory")
     field = re.compile(r"^Pss_Shmem: +(\d+)" if IS_SANITIZED else r"^Pss_(?:Anon|Shmem): +(\d+)", re.M)
     return sum(int(kib) << 10 for pid in pids for kib in field.findall(Path(f"/proc/{pid}/smaps_rollup").read_text()))
 
@@ -26,6 +27,7 @@ def resident(pids):
 @contextlib.contextmanager
 def staying_below(cluster, limit):
     """Samples the resident memory of all processes."""
+    harness.require_real_time("memory")
     pids, peaks, ended = list(cluster.pids().values()), [], threading.Event()
 
     def sample():

@@ -2,8 +2,11 @@
 import time
 from pathlib import Path
 
+from harness import require_real_time
+
 
 def wakeups(*pids, threads="*"):
+    require_real_time("cpu")
     return sum(int(line.split()[1]) for pid in pids for status in Path(f"/proc/{pid}/task").glob(f"{threads}/status")
                for line in status.read_text().splitlines() if line.startswith("voluntary"))
 

@@ -5,11 +5,11 @@ from pathlib import Path
 import pytest
 
 TOP = Path(__file__).resolve().parents[2]
-QUICK = {"unit", "simulator", "process_quick", "integration_quick"}
+QUICK = {"unit", "simulator", "process_quick", "integration_quick", "real_time_quick"}
 COMPILERS = {"build_asan", "build_fault", "build_release", "sanitize", "fault", "unit", "lint", "model", "fuzz", "tools",
              "simulator"}
 SERVERS = {"process_quick", "process_rest", "integration_quick", "integration_rest", "integration_asan", "fault_steps", "upgrade",
-           "redis_tcl", "extremes", "simulator_fault"}
+           "redis_tcl", "extremes", "simulator_fault", "real_time_quick", "real_time_rest"}
 
 
 @pytest.fixture(autouse=True)
@@ -100,7 +100,7 @@ def test_wrong_arguments_run_nothing(stubbed, arguments):
 def test_ci_is_the_quick_tier_and_then_the_rest_of_the_full_run(stubbed):
     full, full_runs = run_recorded(stubbed, "scripts/test", "--full")
     ci, ci_runs = run_recorded(stubbed, ".ci/run")
-    assert full == ci == (0, "22 passed, 0 failed, 0 skipped")
+    assert full == ci == (0, "24 passed, 0 failed, 0 skipped")
     assert sorted(full_runs) == sorted(ci_runs) == sorted(COMPILERS | SERVERS)
     assert set(ci_runs[:len(QUICK)]) == QUICK
     assert (stubbed.path / "deps").read_text().split() == ["--test", "--quick", "--test"]
@@ -112,14 +112,29 @@ def test_no_server_runs_beside_a_compiler(tree):
     assert run_recorded(tree, "scripts/test", "redis_tcl", "lint")[1] == ["lint", "redis_tcl"]
 
 
-@pytest.mark.parametrize("failures", [["process_quick"], ["build_fault", "fault_steps"]])
-def test_a_failure_in_either_tier_fails_ci_and_is_repeated(stubbed, failures):
+def test_no_stage_runs_beside_the_tests_that_need_real_time(tree):
+    tree.script("scripts/test-redis-tcl", "sleep 2; echo redis_tcl >>runs")  # while the other lane is free
+    tree.write("tests/process/test_it.py", """import pytest
+@pytest.mark.real_time
+def test_real():
+    with open("runs", "a") as runs:
+        print("real", file=runs)
+def test_simulated():
+    assert False
+""")
+    tree.write("tests/quick.list", "process/test_it.py::test_real\nprocess/test_it.py::test_simulated\n")
+    assert run_recorded(tree, "scripts/test", "real_time_quick", "redis_tcl")[1] == ["redis_tcl", "real"]
+    assert (tree.path / ".build/test-logs/real_time_quick.figures").read_text().startswith("1 0 0 ")
+
+
+@pytest.mark.parametrize("failures, builds", [(["process_quick"], []), (["build_fault", "fault_steps", "real_time_rest"], ["build_release"])])
+def test_a_failure_in_either_tier_fails_ci_and_is_repeated(stubbed, failures, builds):
     for name in failures:
         stubbed.write(name, "1")
-    assert summary(stubbed.run(".ci/run")) == (1, f"{22 - len(failures)} passed, {len(failures)} failed, 0 skipped")
+    assert summary(stubbed.run(".ci/run")) == (1, f"{24 - len(failures)} passed, {len(failures)} failed, 0 skipped")
     for name in failures:
         (stubbed.path / name).unlink()
-    assert run_recorded(stubbed, "scripts/test", "--failed")[1] == failures
+    assert sorted(run_recorded(stubbed, "scripts/test", "--failed")[1]) == sorted(failures + builds)
     assert run_recorded(stubbed, "scripts/test", "--failed") == ((0, "0 passed, 0 failed, 0 skipped"), [])
 
 
