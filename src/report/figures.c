@@ -1,10 +1,9 @@
-/* The parts of the figures table that only the supervisor knows, and the form of all figures in
- * JSON and in the metrics. A corrupt page gives wrong figures and nothing worse. */
+/* The parts of the figures table that only the supervisor knows. A corrupt page gives wrong
+ * figures and nothing worse. */
 #include <string.h>
 #include <unistd.h>
 
 #include "bulkhead/base/clock.h"
-#include "bulkhead/base/json.h"
 #include "bulkhead/jobs/cluster.h"
 #include "bulkhead/supervisor/cgroup.h"
 
@@ -44,26 +43,6 @@ static int64_t tls_expiry_s(const struct node *node)
 			return node->proxy_page[i]->tls_expiry_s;
 	}
 	return 0;
-}
-
-struct work work_of(const struct node *node, enum role role, uint32_t index)
-{
-	if (role == ROLE_PROXY) {
-		const struct proxypage *p = node->proxy_page[index];
-
-		return (struct work){ p->stats.commands_processed,
-				      p->stats.cpu_user_us + p->stats.cpu_sys_us,
-				      p->stats.resident_bytes, p->commands, p->latency };
-	}
-	if (role != ROLE_WORKER)
-		return (struct work){ 0 };
-	const struct shard_stats *s = &node_shard_page(node, index)->stats;
-	struct work work = { s->commands_processed, s->cpu_user_us + s->cpu_sys_us,
-			     s->resident_bytes, s->commands, s->latency };
-
-	for (uint32_t i = 0; i < node->proxies; i++)
-		work.commands += node->proxy_page[i]->direct_reads[index];
-	return work;
 }
 
 /* ---- the parts of the table ---- */
@@ -118,65 +97,4 @@ void figures_of_process(const struct node *node, const struct role_status *slot,
 #define PROCESS_FIGURES
 #include "bulkhead/info/figures.def"
 #undef PROCESS_FIGURES
-}
-
-/* ---- JSON and metrics ---- */
-
-static double metric_value(const struct figure *f)
-{
-	switch (f->type) {
-	case FIGURE_TEXT:
-		return 1;
-	case FIGURE_REAL:
-	case FIGURE_PERCENT:
-		return f->real;
-	case FIGURE_SIZE:
-		return (double)(uint64_t)f->number;
-	case FIGURE_MILLISECONDS:
-		return (double)f->number / 1e3;
-	case FIGURE_MICROSECONDS:
-	case FIGURE_CPU_TIME:
-		return (double)f->number / 1e6;
-	default:
-		return (double)f->number;
-	}
-}
-
-void figures_write_metrics(const struct figures *all, struct metrics_writer *w)
-{
-	const size_t shared = w->labels.len;
-
-	for (const struct figure *f = all->figure; f < all->figure + all->count; f++) {
-		if (!f->metric || (f->type == FIGURE_TEXT && f->text[0] == '\0'))
-			continue;
-		if (f->label)
-			metrics_label(w, f->label,
-				      f->type == FIGURE_TEXT ? f->text : f->label_value);
-		metrics_sample(w, f->metric, f->help, metric_value(f));
-		w->labels.len = shared;
-	}
-	buf_clear(&w->labels);
-}
-
-void figures_write_json(const struct figures *all, const char *object, struct buf *out)
-{
-	for (const struct figure *f = all->figure; f < all->figure + all->count; f++) {
-		if (!f->json || strcmp(f->object ? f->object : "", object ? object : "") != 0)
-			continue;
-		if (f->type == FIGURE_TEXT)
-			json_put_string(out, f->json, f->text);
-		else if (f->type == FIGURE_FLAG)
-			json_put_bool(out, f->json, f->number != 0);
-		else if (f->type == FIGURE_REAL || f->type == FIGURE_PERCENT)
-			json_put_double(out, f->json, f->real, 4);
-		else
-			json_put_int(out, f->json, f->number);
-	}
-}
-
-void figures_write_object(const struct figures *all, const char *object, struct buf *out)
-{
-	json_begin_object(out, object);
-	figures_write_json(all, object, out);
-	json_end_object(out);
 }

@@ -2,6 +2,7 @@
 src_supervisor_libsupervisor_a_SOURCES += \
 	include/bulkhead/report/report.h \
 	src/report/cluster_status.c \
+	src/report/figure_formats.c \
 	src/report/figures.c \
 	src/report/health/health.c \
 	src/report/health/readiness.c \

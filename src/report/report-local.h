@@ -20,6 +20,14 @@ bool readiness_is_lost(const struct node *node);
 /* Returns the commands per second of a shard, with the proxies' direct reads. */
 uint64_t watch_ops_per_sec(uint32_t shard);
 
+/* What proxies and workers count alike. All zero for other roles. */
+struct work {
+	uint64_t commands, cpu_us, resident_bytes;
+	const struct command_counter *counters;
+	const uint64_t (*latency)[LATENCY_BUCKETS];
+};
+struct work work_of(const struct node *node, enum role role, uint32_t index);
+
 /* ---- figures.c ---- */
 
 /* The node as a whole, at one moment. */
@@ -37,6 +45,11 @@ void reading_take(const struct node *node, struct reading *ret);
 void figures_of_process(const struct node *node, const struct role_status *slot,
 			struct figures *ret);
 
+/* Returns "starting", "syncing", "ready" or "stopping". */
+const char *node_state(const struct node *node);
+
+/* ---- figure_formats.c ---- */
+
 /* Writes the figures of one JSON object (NULL: the outermost) as members of the open object. */
 void figures_write_json(const struct figures *all, const char *object, struct buf *out);
 /* The same, as a nested object. */
@@ -44,18 +57,10 @@ void figures_write_object(const struct figures *all, const char *object, struct 
 /* Each sample gets the labels that the writer holds. */
 void figures_write_metrics(const struct figures *all, struct metrics_writer *w);
 
-/* What proxies and workers count alike. All zero for other roles. */
-struct work {
-	uint64_t commands, cpu_us, resident_bytes;
-	const struct command_counter *counters;
-	const uint64_t (*latency)[LATENCY_BUCKETS];
-};
-struct work work_of(const struct node *node, enum role role, uint32_t index);
-
-/* Returns "starting", "syncing", "ready" or "stopping". */
-const char *node_state(const struct node *node);
-
 /* ---- slot_report.c ---- */
+
+/* Writes "3d 4h", "5m 6s" or "7s". */
+void format_age(uint64_t ms, char *dst, size_t size);
 
 /* Returns the name of the slot's state, or "frozen" or "stalled". */
 const char *slot_report_state(const struct node *node, const struct role_status *slot);
@@ -92,11 +97,6 @@ bool search_is_changing(const struct role_status *slot);
 
 /* Writes the note of a search process that is up. */
 void search_report_note(const struct node *node, char *dst, size_t size);
-
-/* ---- status.c ---- */
-
-/* Writes "3d 4h", "5m 6s" or "7s". */
-void format_age(uint64_t ms, char *dst, size_t size);
 
 /* ---- metrics/ ---- */
 

@@ -96,9 +96,9 @@ void search_report_health(const struct node *node, struct health *h)
 		health_add(h, HEALTH_INDEX_FAILED, detail,
 			   "an index does not fit into memory, its searches fail");
 	else if (page->documents_too_large > 0)
-		health_add(
-			h, HEALTH_INDEX_FAILED, detail,
-			"an index has a document that is too large; its searches fail and name the key");
+		health_add(h, HEALTH_INDEX_FAILED, detail,
+			   "an index has a document that is too large; its searches fail "
+			   "and name the key");
 	snprintf(detail, sizeof(detail), "%" PRIu64 " s so far", page->waited_ms / 1000);
 	if (page->waited_ms >= WAITING_MS)
 		health_add(h, HEALTH_SEARCH_WAITING, detail, "searches wait for their index");
@@ -109,10 +109,10 @@ void search_report_health(const struct node *node, struct health *h)
 	if (page->indexes_building > 0)
 		health_add(h, HEALTH_INDEX_BUILDING, detail, "an index is being built");
 	if (page->documents_quarantined > 0)
-		health_add(
-			h, HEALTH_DOCUMENT_QUARANTINED,
-			"their error names the key; see also bulkheadctl crash list",
-			"a document has crashed the search process; the searches of its index fail");
+		health_add(h, HEALTH_DOCUMENT_QUARANTINED,
+			   "their error names the key; see also bulkheadctl crash list",
+			   "a document has crashed the search process; the searches "
+			   "of its index fail");
 }
 
 /* ---- each index ---- */

@@ -30,7 +30,7 @@ struct figure {
 		double real;
 		const char *text; /* valid as long as its source */
 	};
-	/* The columns of its row. A name in INFO that ends in _ continues with the label's value. */
+	/* Its row's columns. A name in INFO that ends in _ continues with the label's value. */
 	const char *info, *json, *metric, *help, *label, *label_value;
 };
 

@@ -387,10 +387,9 @@ static void check_majority(const struct mesh_status *mesh, struct health *h)
 static void check_torn(const struct mesh_status *mesh, struct health *h)
 {
 	if (mesh->torn_s_ago != 0 && mesh->torn_s_ago <= HEALTH_EVENT_MS / 1000)
-		health_add(
-			h, HEALTH_DATA_LOST, "",
-			"this node became primary, and may have half of a transaction whose rest no "
-			"member could supply");
+		health_add(h, HEALTH_DATA_LOST, "",
+			   "this node became primary, and may have half of a transaction whose "
+			   "rest no member could supply");
 }
 
 static void check_catch_up(const struct mesh_status *mesh, bool is_current, struct health *h)
@@ -464,10 +463,9 @@ static void check_cluster(const struct node *node, struct health *h)
 	if (!node->has_gossip || !node->was_ready)
 		return;
 	if (node->clock_page->is_changing_rule)
-		health_add(
-			h, HEALTH_RULE_CHANGING, "",
-			"writes are refused until all members have the new colocate rule; restart or "
-			"forget the others");
+		health_add(h, HEALTH_RULE_CHANGING, "",
+			   "writes are refused until all members have the new colocate rule; "
+			   "restart or forget the others");
 	if (node->clock_page->leaving_since_ms != 0)
 		health_add(
 			h, HEALTH_NOT_A_MEMBER, "",
@@ -487,9 +485,9 @@ static void check_cluster(const struct node *node, struct health *h)
 		check_majority(&view.status.mesh, h);
 	check_catch_up(&view.status.mesh, is_current, h);
 	if (gossippage_refuses_reads(node->gossip_page, clock_mono_ms()))
-		health_add(
-			h, HEALTH_CATCHING_UP, "",
-			"the replica lacks the rest of a transaction, reads of those keys get LOADING");
+		health_add(h, HEALTH_CATCHING_UP, "",
+			   "the replica lacks the rest of a transaction, reads of those keys "
+			   "get LOADING");
 	if (cluster_mode(&node->settings).merges_causally)
 		check_causality(node, is_current ? view.status.mesh.gate : MESH_GATE_OPEN, h);
 }

@@ -133,6 +133,26 @@ static void watch_copiers(const struct role_status *worker, const struct checkpo
 			 worker->index, was_ms / 1000);
 }
 
+struct work work_of(const struct node *node, enum role role, uint32_t index)
+{
+	if (role == ROLE_PROXY) {
+		const struct proxypage *p = node->proxy_page[index];
+
+		return (struct work){ p->stats.commands_processed,
+				      p->stats.cpu_user_us + p->stats.cpu_sys_us,
+				      p->stats.resident_bytes, p->commands, p->latency };
+	}
+	if (role != ROLE_WORKER)
+		return (struct work){ 0 };
+	const struct shard_stats *s = &node_shard_page(node, index)->stats;
+	struct work work = { s->commands_processed, s->cpu_user_us + s->cpu_sys_us,
+			     s->resident_bytes, s->commands, s->latency };
+
+	for (uint32_t i = 0; i < node->proxies; i++)
+		work.commands += node->proxy_page[i]->direct_reads[index];
+	return work;
+}
+
 static void watch_rate(const struct node *node, uint32_t shard)
 {
 	struct watch *w = &watches[shard];

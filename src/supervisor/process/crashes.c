@@ -536,11 +536,10 @@ void crashes_check_health(const struct node *node, struct health *h)
 			   "shard %u has lost its keys in a crash, because it has no WAL",
 			   loss.shard);
 	if (part.count != 0 && clock_mono_ms() - part.mono_ms < HEALTH_EVENT_MS)
-		health_add(
-			h, HEALTH_DATA_LOST, amount(part.count, "so far").text,
-			"shard %u has lost its part of a cross-shard write, which crashed it twice; "
-			"see bulkheadctl crash list",
-			part.shard);
+		health_add(h, HEALTH_DATA_LOST, amount(part.count, "so far").text,
+			   "shard %u has lost its part of a cross-shard write, which "
+			   "crashed it twice; see bulkheadctl crash list",
+			   part.shard);
 }
 
 void crashes_clear(struct supervisor *sup)
