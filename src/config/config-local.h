@@ -108,7 +108,8 @@ void options_log_warnings(const struct buf *warnings);
 enum config_files_action {
 	CONFIG_FILES_LOAD,       /* gives settings and users, as options_load() does */
 	CONFIG_FILES_LOAD_USERS, /* ACL LOAD: gives users */
-	/* These write the running configuration, and update node->given_settings and given_users. */
+	/* These write the running configuration, and update node->given_settings and
+	 * given_users. */
 	CONFIG_FILES_REWRITE,
 	CONFIG_FILES_SAVE_USERS,
 };

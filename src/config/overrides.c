@@ -1,7 +1,7 @@
 /*
- * DIR/bulkhead.overrides keeps run-time changes across a crash of the supervisor (ADR 31). It exists
- * only while the running configuration differs from the files, and holds the two older inputs of
- * the resolver (resolve.c): the overridden settings, and all users.
+ * DIR/bulkhead.overrides keeps run-time changes across a crash of the supervisor (ADR 31). It
+ * exists only while the running configuration differs from the files, and holds the two older
+ * inputs of the resolver (resolve.c): the overridden settings, and all users.
  *
  *   bulkhead-overrides 1
  *   base user default on nopass ...

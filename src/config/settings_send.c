@@ -1,6 +1,6 @@
-/* Each process gets a sealed memfd, its blob, with the "name = value" lines that it needs to know: a
- * worker never sees a password. Behind them and a NUL, proxies find the users. A proposal has only
- * the users that it changes. All of them go to a proxy that starts, and after a rollback. */
+/* Each process gets a sealed memfd, its blob, with the "name = value" lines that it needs to know:
+ * a worker never sees a password. Behind them and a NUL, proxies find the users. A proposal has
+ * only the users that it changes. All of them go to a proxy that starts, and after a rollback. */
 #include "config-local.h"
 
 #include <errno.h>

@@ -169,8 +169,8 @@ static uint32_t flag_of_policy(int policy)
 	}
 }
 
-/* `orders` is a socket to the proxy, or -1. `extra` is FD_LINK, which the exporter closes when it has
- * its files, or the files of a snapshot, or 0. */
+/* `orders` is a socket to the proxy, or -1. `extra` is FD_LINK, which the exporter closes when it
+ * has its files, or the files of a snapshot, or 0. */
 static int start(const struct node *node, int orders, int extra, bool is_to_file)
 {
 	const struct settings *s = &node->settings;

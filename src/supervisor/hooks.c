@@ -5,7 +5,7 @@
 
 #include "control/handshake.h"
 #include "control/messages.h"
-#include "node.h"
+#include "lifecycle.h"
 #include "process/deaths.h"
 #include "process/handover.h"
 #include "process/launch.h"

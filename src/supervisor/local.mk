@@ -69,8 +69,8 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/listeners.h \
 	src/supervisor/logfile.c \
 	src/supervisor/logfile.h \
-	src/supervisor/node.c \
-	src/supervisor/node.h \
+	src/supervisor/lifecycle.c \
+	src/supervisor/lifecycle.h \
 	src/supervisor/process/cgroup.c \
 	src/supervisor/process/crashes.c \
 	src/supervisor/process/crashes.h \

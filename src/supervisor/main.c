@@ -55,7 +55,7 @@
 #include "hooks.h"
 #include "listeners.h"
 #include "logfile.h"
-#include "node.h"
+#include "lifecycle.h"
 #include "process/crashes.h"
 #include "process/deaths.h"
 #include "process/handover.h"

@@ -22,7 +22,7 @@
 #include "crossshard/publication.h"
 #include "crossshard/tickets.h"
 #include "logfile.h"
-#include "node.h"
+#include "lifecycle.h"
 #include "process/crashes.h"
 #include "process/heartbeat.h"
 #include "process/roles.h"

@@ -19,7 +19,8 @@ void options_load_first(struct node *node);
 void options_warn(const struct node *node);
 
 /* Merges in the run-time changes that a crash or an upgrade has left (ADR 31). Needs the
- * directory's lock. An unreadable file is fatal(EX_CONFIG), because it may hold the only password. */
+ * directory's lock. An unreadable file is fatal(EX_CONFIG), because it may hold the only
+ * password. */
 void overrides_restore(struct node *node);
 
 /* Loads the TLS files and the cluster secret, if they are in use. Relative paths are in `dir`.

@@ -162,16 +162,16 @@ void escrow_tick(const struct node *node);
 
 /* All shards are up for the first time: a start from files has done what the escrow said. */
 void escrow_discharge(const struct node *node);
-/* All roles have ended. True: what they have left is being saved, and node_hooks.helper_ended is called
- * after that. */
+/* All roles have ended. True: what they have left is being saved, and node_hooks.helper_ended is
+ * called after that. */
 bool escrow_finish(const struct node *node);
 /* After that: true if recovery from the files would restore everything that is in memory. */
 bool escrow_is_all_durable(const struct node *node);
 
 /* ---- loader_wal.c ---- */
 
-/* The WAL directory around a load of Redis files (imports.h). All functions block on the disk. Those
- * that return int return 0 or a negative errno. `dir_fd` is the server's directory. */
+/* The WAL directory around a load of Redis files (imports.h). All functions block on the disk.
+ * Those that return int return 0 or a negative errno. `dir_fd` is the server's directory. */
 
 /* Records the time of a graceful stop in the WAL directory, and removes that record at a start. */
 void loader_wal_note_stop(int dir_fd);

@@ -32,9 +32,10 @@ struct service {
 };
 
 struct service_calls {
-	/* With these two, one process is kept running: `start` calls service_spawn() and returns its
-	 * result. It is called whenever there is no process, the backoff is over and `is_wanted`
-	 * agrees. Without them, the module calls service_spawn() as often as it needs a process. */
+	/* With these two, one process is kept running: `start` calls service_spawn() and returns
+	 * its result. It is called whenever there is no process, the backoff is over and
+	 * `is_wanted` agrees. Without them, the module calls service_spawn() as often as it needs a
+	 * process. */
 	bool (*is_wanted)(const struct service *s);
 	int (*start)(const struct service *s);
 
@@ -59,7 +60,8 @@ struct service_row {
 	enum { LINK_NONE, LINK_PIPE, LINK_STREAM, LINK_POLLED, LINK_PACKETS } link;
 	/* A loan includes what the process maps, and may exceed node-memory by a few percent. */
 	enum { CHARGE_OWN, CHARGE_LOAN } memory;
-	/* If it is kept running, its time to exit after SIGTERM. Otherwise its time to live, or 0. */
+	/* If it is kept running, its time to exit after SIGTERM. Otherwise its time to live, or
+	 * 0. */
 	uint32_t limit_ms;
 	uint32_t backoff_max_ms; /* 0: as for a role */
 	const struct service_calls *calls;
@@ -80,8 +82,8 @@ enum { LAUNCH_ARGS_MAX = 24, DECIMAL_BYTES = 24 };
 
 struct launch {
 	const char *args[LAUNCH_ARGS_MAX]; /* after the program's name, up to the first NULL */
-	/* Copies become its descriptors 0, 1 and 3. With 0, it gets the supervisor's standard input,
-	 * standard output and log. Descriptor 2 is the log. */
+	/* Copies become its descriptors 0, 1 and 3. With 0, it gets the supervisor's standard
+	 * input, standard output and log. Descriptor 2 is the log. */
 	int in, out, extra;
 	int nice;            /* added to the supervisor's */
 	const char *dir;     /* its working directory, if that exists; NULL: the supervisor's */

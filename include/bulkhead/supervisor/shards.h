@@ -89,8 +89,8 @@ bool shard_set_discard(struct shard_set *set);
 
 /* The steps that involve the supervisor's higher layers. */
 struct shard_hooks {
-	/* Starts the next processes early, for so many shards (0: kills them). Returns true once none
-	 * is still loading. */
+	/* Starts the next processes early, for so many shards (0: kills them). Returns true once
+	 * none is still loading. */
 	bool (*prepare)(const struct node *node, uint32_t shards);
 	bool (*has_lagging_peer)(const struct node *node);
 	/* Asks all roles but the proxies to stop, or kills those that are still finishing. */

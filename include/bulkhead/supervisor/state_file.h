@@ -20,7 +20,8 @@ struct state_file {
 	void *arg;
 	/* A last line tells the file from a copy of it; see state_file_strip_origin(). */
 	bool has_origin;
-	/* A failure is final. For an owner that then abandons the change which the file describes. */
+	/* A failure is final. For an owner that then abandons the change which the file
+	 * describes. */
 	bool is_tried_once;
 
 	/* Private. */

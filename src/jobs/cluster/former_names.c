@@ -17,10 +17,10 @@ static void add(const struct settings *s, const char *name)
 {
 	buf_printf(&names, "%s\n", name);
 	if (s->sentinel_port != 0 && s->sentinel_master_name[0] == '\0')
-		log_warn(
-			"Sentinel clients may also ask for the former cluster-name %s, which new "
-			"members do not know and a restart may forget: set sentinel-master-name to the name in use",
-			name);
+		log_warn("Sentinel clients may also ask for the former cluster-name %s, which new "
+			 "members do not know and a restart may forget: "
+			 "set sentinel-master-name to the name in use",
+			 name);
 }
 
 void former_names_open(const struct node *node, const char *previous)

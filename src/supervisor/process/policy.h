@@ -1,7 +1,8 @@
 /*
  * What the supervisor does with one role slot or service, as a pure function: a state, an event and
- * the time go in; a new state and a set of actions come out. No clock, no system call, no randomness of its
- * own, so that tests/unit/test_supervisor_policy.c can walk every state with every event.
+ * the time go in; a new state and a set of actions come out. No clock, no system call, no
+ * randomness of its own, so that tests/unit/test_supervisor_policy.c can walk every state with
+ * every event.
  */
 #ifndef BULKHEAD_SUPERVISOR_PROCESS_POLICY_H
 #define BULKHEAD_SUPERVISOR_PROCESS_POLICY_H

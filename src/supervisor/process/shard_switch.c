@@ -3,7 +3,7 @@
 #include "bulkhead/config/changes.h"
 
 #include "control/handshake.h"
-#include "node.h"
+#include "lifecycle.h"
 #include "process/launch.h"
 #include "process/roles.h"
 #include "process/shutdown.h"

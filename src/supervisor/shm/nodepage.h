@@ -96,9 +96,9 @@ bool nodepage_is_kept(void);
 
 /*
  * At the start, before anything else is made: takes the page that came back, or makes one. Waits
- * until no process of the earlier node is left. Brings sup->node.settings into line where they leave the
- * choice to us. Returns true if the earlier node's segments are to be taken over; if they do
- * not fit, they are dropped if the files hold the same data, and otherwise that is fatal.
+ * until no process of the earlier node is left. Brings sup->node.settings into line where they
+ * leave the choice to us. Returns true if the earlier node's segments are to be taken over; if they
+ * do not fit, they are dropped if the files hold the same data, and otherwise that is fatal.
  * `open_wal` runs before a new page is made.
  */
 bool nodepage_open(struct supervisor *sup, void (*open_wal)(struct node *node));

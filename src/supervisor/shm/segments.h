@@ -6,9 +6,9 @@
 #include "supervisor.h"
 
 /* Creates everything that lives as long as the node, or takes it over from an earlier one
- * (sup->node.is_adopted). Fatal when the machine refuses, or what came back is not what it should be.
- * Once, at start, after nodepage_open(). `keeps_link` says whether a proxy's request segment
- * stays in use. */
+ * (node->is_adopted). Fatal when the machine refuses, or what came back is not what it should be.
+ * Once, at start, after nodepage_open(). `keeps_link` says whether a proxy's request segment stays
+ * in use. */
 void segments_open(struct supervisor *sup, bool (*keeps_link)(const struct slot *proxy));
 
 /* Creates a segment and a read-only descriptor of it. Returns 0 or a negative errno. */
@@ -53,7 +53,7 @@ void segments_drop_requests(struct supervisor *sup, uint32_t slot, struct reques
 /* A counter in a shard's page, which its worker may be changing; 0 if it cannot be read. */
 uint64_t segments_read_word(const struct supervisor *sup, uint32_t shard, off_t offset);
 
-/* Exchanges the set with the node's shards, which have no workers, and sets sup->node.shards. Call it
+/* Exchanges the set with the node's shards, which have no workers, and sets node->shards. Call it
  * before the node page names the new set. */
 void shard_set_exchange(struct supervisor *sup, struct shard_set *set);
 

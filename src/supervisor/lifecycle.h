@@ -1,6 +1,6 @@
 /* The node's life: start, banner, stop. */
-#ifndef BULKHEAD_SUPERVISOR_NODE_LOCAL_H
-#define BULKHEAD_SUPERVISOR_NODE_LOCAL_H
+#ifndef BULKHEAD_SUPERVISOR_LIFECYCLE_H
+#define BULKHEAD_SUPERVISOR_LIFECYCLE_H
 
 #include "supervisor.h"
 

@@ -8,7 +8,7 @@
  * nor in a node that has taken over an earlier one's data. Only the loss of a shard that has no WAL
  * ends a running node (process/shard_loss.h).
  */
-#include "node.h"
+#include "lifecycle.h"
 
 #include <signal.h>
 #include <stdio.h>
