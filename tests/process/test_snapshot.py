@@ -6,6 +6,7 @@ import os
 import resource
 import shutil
 import signal
+import sys
 import threading
 
 import pytest
@@ -288,6 +289,25 @@ def test_a_node_at_node_memory_starts_from_its_own_save(make_cluster, shape, pol
     size = size_of(client)
     client = restarted(cluster)
     assert size_of(client) == size if policy == "noeviction" else client.dbsize() > size[0] * 0.98
+
+
+def test_the_memory_of_the_startup_import_counts(make_cluster, tmp_path):
+    """The import is a program that only holds 64 MiB."""
+    programs, held = tmp_path / "bin", tmp_path / "held"
+    programs.mkdir()
+    shutil.copy(BIN / "bulkheadd", programs)
+    for name in ("bulkhead-proxy", "bulkhead-worker", "bulkhead-escrow", "bulkhead-export"):
+        (programs / name).symlink_to(BIN / name)
+    importer = programs / "bulkheadctl"
+    importer.write_text(f"#!{sys.executable}\nimport signal\nheld = b'x' * (64 << 20)\nopen('{held}', 'w')\nsignal.pause()\n")
+    importer.chmod(0o755)
+    cluster = make_cluster(programs=programs, **{**FULL_NODE, "node_memory": "8gb"})
+    cluster.client().set("key", 1)
+    assert cluster.stop() == 0
+    cluster.launch()
+    await_event("the import runs", held.exists)
+    await_event("its memory counts", lambda: cluster.status()["memory"]["private"] > 64 << 20, every=0.05)
+    assert cluster.stop() == 0
 
 
 @pytest.mark.parametrize("shape", ["strings", "small"])

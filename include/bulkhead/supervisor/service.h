@@ -58,10 +58,10 @@ struct service_row {
 	/* Its connection to the supervisor, whose end never blocks. A pipe leads from the child.
 	 * LINK_POLLED is a stream that does not block the child either. */
 	enum { LINK_NONE, LINK_PIPE, LINK_STREAM, LINK_POLLED, LINK_PACKETS } link;
-	/* A loan includes what the process maps, and may exceed node-memory by a few percent. */
-	enum { CHARGE_OWN, CHARGE_LOAN } memory;
-	/* If it is kept running, its time to exit after SIGTERM. Otherwise its time to live, or
-	 * 0. */
+	/* A loan comes from the reserve above the data's share of node-memory, and includes what
+	 * the process maps. CHARGE_LOAD is a loan of private memory that counts only up to 2 %. */
+	enum { CHARGE_OWN, CHARGE_LOAN, CHARGE_LOAD } memory;
+	/* Kept running: its time to exit after SIGTERM. On demand: its time to live, or 0. */
 	uint32_t limit_ms;
 	uint32_t backoff_max_ms; /* 0: as for a role */
 	const struct service_calls *calls;
@@ -156,7 +156,7 @@ void service_note_working(enum service_id id);
 /* ---- for src/supervisor ---- */
 
 /* Precedes all other calls. The rows must outlive them. */
-void services_install(const struct service_row rows[SERVICES]);
+void services_install(const struct service_row all[SERVICES]);
 
 /* The row of their task. */
 void services_open(const struct node *node);

@@ -198,6 +198,23 @@ static void add_holder(struct figures *f, unsigned holder, const struct slot *sl
 	f->has_process[holder] = slot->pid > 0;
 }
 
+/* The startup import holds one whole value at a time. If all of a large one counted, a full node
+ * could not load its own save. */
+static void add_service(struct figures *f, const struct service *s)
+{
+	enum { LOAD_SHARE = 50 }; /* 2 %, between the lines for loaded data and for requests */
+	const struct service_row *row = service_row(s->id);
+	const struct process_memory m = memory_of_process(s->pid);
+	const uint64_t limit = s->node->clock_page->memory.limit;
+	uint64_t bytes = m.private_bytes + (row->memory == CHARGE_LOAN ? m.shared_bytes : 0);
+
+	if (row->memory == CHARGE_LOAD && limit != 0)
+		bytes = MIN(bytes, limit / LOAD_SHARE);
+	f->private += bytes;
+	f->page_tables += m.table_bytes;
+	f->loans += row->memory != CHARGE_OWN ? bytes + m.table_bytes : 0;
+}
+
 static void add_processes(struct supervisor *sup, struct figures *f)
 {
 	struct slot *slot;
@@ -227,15 +244,8 @@ static void add_processes(struct supervisor *sup, struct figures *f)
 			add_holder(f, LEDGER_SEARCH, slot, bytes);
 		}
 	}
-	for (const struct service *s = service_next(NULL); s; s = service_next(s)) {
-		const struct process_memory m = memory_of_process(s->pid);
-		const bool is_loan = service_row(s->id)->memory == CHARGE_LOAN;
-		const uint64_t bytes = m.private_bytes + (is_loan ? m.shared_bytes : 0);
-
-		f->private += bytes;
-		f->page_tables += m.table_bytes;
-		f->loans += is_loan ? bytes + m.table_bytes : 0;
-	}
+	for (const struct service *s = service_next(NULL); s; s = service_next(s))
+		add_service(f, s);
 	f->loans += sync_loan_measure(sup);
 }
 
