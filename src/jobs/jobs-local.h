@@ -69,6 +69,27 @@ void loader_find(const struct node *node);
 
 /* ---- wal/logswitch_state.c ---- */
 
+/* Whether there is a log; bulkhead/jobs/wal.h shows the transitions. */
+enum logswitch_state {
+	LOGSWITCH_OFF,
+	LOGSWITCH_BEGINS,
+	LOGSWITCH_WHOLE,
+	LOGSWITCH_ENDS,
+	LOGSWITCH_ABANDONED,
+};
+struct logswitch {
+	uint32_t number; /* of the last log that was begun */
+	enum logswitch_state state;
+	uint64_t saved;   /* BEGINS: set of shards whose first checkpoint is on the disk */
+	bool is_busy;     /* the disk is working on the next state */
+	int error;        /* BEGINS: errno that ends it; 0: none */
+	bool is_set_back; /* because of that, the setting is on its way to no */
+};
+extern struct logswitch logswitch; /* only logswitch.c changes it */
+
+/* Is a worker that starts now given a log? */
+bool logswitch_is_on(void);
+
 /* Returns the name of the workers' WAL directory below node->dir. Only for jobs of the queue
  * DISK_DATA, because other jobs there rename it. */
 const char *logswitch_dir(void);

@@ -10,28 +10,6 @@
 
 /* ---- wal/logswitch_state.c ---- */
 
-/* The state of the WAL, for the layers below logswitch.c, which alone changes it. */
-
-/* Whether there is a log. */
-enum logswitch_state {
-	LOGSWITCH_OFF,
-	LOGSWITCH_BEGINS,
-	LOGSWITCH_WHOLE,
-	LOGSWITCH_ENDS,
-	LOGSWITCH_ABANDONED,
-};
-struct logswitch {
-	uint32_t number; /* of the last log that was begun */
-	enum logswitch_state state;
-	uint64_t saved;   /* BEGINS: set of shards whose first checkpoint is on the disk */
-	bool is_busy;     /* the disk is working on the next state */
-	int error;        /* BEGINS: errno that ends it; 0: none */
-	bool is_set_back; /* because of that, the setting is on its way to no */
-};
-extern struct logswitch logswitch; /* only logswitch.c changes it */
-
-/* Is a worker that starts now given a log? */
-bool logswitch_is_on(void);
 /* Does the data come back from the files if the server starts anew, or, for a worker, its shard's
  * if that crashes? */
 bool logswitch_has_all(void);
@@ -103,7 +81,7 @@ void logfiles_asked(const struct node *node, const struct role_status *from,
 
 /* Releases the lock of a worker that has ended. The kernel would do that only after it has freed
  * the worker's page tables. Also cancels the worker's waiting requests. The lock stays while a
- * thread of the worker may still write (early_exit_has_stuck()). */
+ * thread of the worker may still write (role_status.has_stuck). */
 void logfiles_unlock(const struct node *node, uint32_t shard);
 
 /* With each tick: releases the locks that have stayed for that reason. */
