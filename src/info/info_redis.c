@@ -61,6 +61,18 @@ static long long seconds_since(uint64_t mono_ms)
 	return mono_ms == 0 ? -1 : (long long)(clock_mono_ms() - mono_ms) / 1000;
 }
 
+/* A promoted replica replaces its master's data when that returns. So Sentinel must not promote one
+ * that has a part of the data, or is empty because it has not synced since its start. */
+static bool lacks_data(const struct info *i)
+{
+	const struct node_follower *f = &i->node->clock->follower;
+	bool is_unsynced = f->state != FOLLOWER_CONNECTED && f->down_since_ms == 0;
+
+	for (unsigned db = 0; db < i->t->dbs; db++)
+		is_unsynced &= i->t->keys[db] == 0;
+	return is_unsynced || f->is_partial || f->skipped > 0;
+}
+
 static void info_master_link(const struct info *i)
 {
 	const struct node_follower *f = &i->node->clock->follower;
@@ -80,9 +92,8 @@ static void info_master_link(const struct info *i)
 	if (!is_up)
 		info_line(i, "master_link_down_since_seconds", "%lld",
 			  seconds_since(f->down_since_ms));
-	/* Sentinel takes LOADING for a sign of life, and must not promote an incomplete dataset. */
 	info_line(i, "slave_priority", "%d",
-		  f->is_partial || f->skipped > 0 ? 0 : i->node->settings->replica_priority);
+		  lacks_data(i) ? 0 : i->node->settings->replica_priority);
 	info_number(i, "slave_read_only", i->node->settings->replica_read_only);
 	info_number(i, "replica_announced", i->node->settings->replica_announced);
 	info_number(i, "replica_lag_bytes", f->lag_bytes);

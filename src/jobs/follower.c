@@ -76,6 +76,8 @@ static void note_connected(const struct node *node)
 	follower.connected_ms = clock_mono_ms();
 	follower.why[0] = '\0';
 	service_note_working(SERVICE_FOLLOWER);
+	if (words(node)->is_partial)
+		snapshots_note_full_sync();
 	words(node)->is_partial = false;
 	follower_file_note_master(node);
 }
@@ -228,19 +230,25 @@ const struct service_calls follower_calls = {
 	.is_wanted = is_wanted, .start = start, .on_message = on_report, .on_exit = on_death
 };
 
-/* A shard that has been reloaded from disk may lack writes that the master will not send again. */
-static bool has_lost_writes(const struct node *node)
+/* A shard that has been reloaded from disk may lack writes that the master will not send again.
+ * Without a WAL, it has lost all its keys. */
+enum loss { LOST_NOTHING, LOST_WRITES, LOST_SHARD };
+
+static enum loss find_loss(const struct node *node)
 {
-	bool has_lost = false;
+	enum loss loss = LOST_NOTHING;
 
 	for (uint32_t i = 0; i < node->shards; i++) {
 		const struct role_status worker = role_status(node, ROLE_WORKER, i);
 
-		has_lost |= worker.generation != follower.generation[i] &&
-			    worker.start_mode != START_WARM;
+		if (worker.generation != follower.generation[i] &&
+		    worker.start_mode != START_WARM && loss != LOST_SHARD)
+			loss = worker.start_mode == START_COLD && !node->settings.appendonly
+				       ? LOST_SHARD
+				       : LOST_WRITES;
 		follower.generation[i] = worker.generation;
 	}
-	return has_lost;
+	return loss;
 }
 
 /* Without an offset, this replica is Sentinel's last choice. */
@@ -256,8 +264,13 @@ static void forget_offset(const struct node *node)
 
 void follower_tick(const struct node *node)
 {
-	if (roles_are_serving(node) && has_lost_writes(node) && node->settings.replicaof[0])
-		forget_offset(node);
+	const enum loss loss = roles_are_serving(node) ? find_loss(node) : LOST_NOTHING;
+
+	if (loss == LOST_NOTHING || !node->settings.replicaof[0])
+		return;
+	if (loss == LOST_SHARD)
+		words(node)->is_partial = true;
+	forget_offset(node);
 }
 
 void follower_open(struct node *node)

@@ -48,6 +48,7 @@ static struct {
 	enum stage stage;
 	int orders; /* the exporter's socket to a proxy; -1: this is a save to dbfilename */
 	bool is_final;
+	bool is_replaced;    /* the data, by a full sync, since the last save began */
 	bool had_files;      /* an RDB file at the start, or a WAL at any time */
 	uint32_t wal_number; /* of the last WAL before this attempt */
 	unsigned attempts;
@@ -212,8 +213,10 @@ static void begin(const struct node *node, int orders)
 	snapshot.attempts = 0;
 	snapshot.files.place = SNAPSHOT_IN_DATA_DIR;
 	snapshot.begun_ms = snapshot.attempt_ms = clock_mono_ms();
-	if (orders < 0)
+	if (orders < 0) {
 		words(node)->begun_ms = clock_real_ms();
+		snapshot.is_replaced = false;
+	}
 }
 
 /* The copy takes about as much as the arenas, and must leave room for the exporter. */
@@ -415,9 +418,14 @@ static bool is_save_due(const struct node *node)
 		return true;
 	if (clock_mono_ms() < snapshot.retry_ms || !settings_has_save_points(&node->settings))
 		return false;
-	return n->has_failed ||
+	return n->has_failed || snapshot.is_replaced ||
 	       settings_save_is_due(&node->settings, snapshots_count_changes(node) - n->changes,
 				    age_ms / 1000);
+}
+
+void snapshots_note_full_sync(void)
+{
+	snapshot.is_replaced = true;
 }
 
 void snapshots_tick(const struct node *node)

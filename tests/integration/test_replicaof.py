@@ -218,11 +218,44 @@ def test_half_a_dataset_is_not_served(start, master, tmp_path, is_configured):
     assert "incomplete data" in replica.log()
 
 
+def await_saved(replica):
+    await_event("the full sync is saved", lambda: replica.info("persistence")["rdb_saves"] == "1")
+
+
+def test_a_replica_starts_with_its_last_full_sync(start, master):
+    replica = start("one_shard", save="3600 1", replicaof=f"127.0.0.1 {master.port}")
+    await_saved(replica)
+    master.stop()
+    replica.wire().send("SHUTDOWN", "NOSAVE")
+    assert replica.process.wait(60) == 0
+    replica.start_again()
+    await_key(replica.wire(), "theirs", b"1")
+    assert link(replica)["slave_priority"] == 100
+
+
+def test_sentinel_promotes_no_replica_that_has_lost_its_data(start, master):
+    """It would erase the data that the master has saved."""
+    replica = start("four_shards", replicaof=f"127.0.0.1 {master.port}")
+    await_up(replica)
+    master.stop()
+    await_event("the link is down", lambda: link(replica)["master_link_status"] == "down")
+    assert link(replica)["slave_priority"] == 100
+    replica.expect_errors("SIGABRT", "worker 0", "shard 0")
+    before, _ = replica.kill("worker", 0, signal.SIGABRT)
+    replica.await_successor(before)
+    await_event("it has a part", lambda: str(replica.wire().any("GET", "theirs")).startswith("LOADING"))
+    assert link(replica)["slave_priority"] == 0
+    assert replica.stop() == 0
+    (replica.directory / "bulkhead.replica").unlink()
+    replica.start_again()
+    assert replica.wire()("DBSIZE") == 0 and link(replica)["slave_priority"] == 0
+
+
 def test_half_a_dataset_is_not_saved(start, master):
     replica = start("one_shard", save="3600 1")
     follow(replica, master)
     wire, dump = replica.wire(), replica.directory / "dump.rdb"
-    assert wire("SAVE") == "OK"
+    await_saved(replica)
     saved = dump.stat().st_ino
     wire("CLIENT", "PAUSE", 600000, "WRITE")
     os.kill(replica.status()["replica"]["pid"], signal.SIGKILL)

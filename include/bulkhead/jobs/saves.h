@@ -41,6 +41,8 @@ void snapshots_loaded(const struct node *node);
 void snapshots_tick(const struct node *node);
 void snapshots_check_health(const struct node *node, struct health *h);
 bool snapshots_are_busy(void);
+/* A replica with save points then saves at once, because its file has another dataset. */
+void snapshots_note_full_sync(void);
 /* Returns true if that snapshot is for an export, not a save. */
 bool snapshots_has_client(const struct node *node);
 /* Postpones a save that is still waiting for its files, so that an export can go first. */
