@@ -1,7 +1,8 @@
 /* Creating and joining the world, and the functions that world.py calls.
  *
  * The first process of the PID namespace stays outside the simulation as its monitor. It takes the
- * turn back from a process that has exited or stopped, and ends a run in which a task keeps the turn. */
+ * turn back from a process that has exited or stopped, and ends a run in which a task keeps the
+ * turn. */
 #include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
