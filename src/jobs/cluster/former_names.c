@@ -4,6 +4,7 @@
 #include "bulkhead/base/io.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/mesh/table.h"
+#include "bulkhead/supervisor/state_file.h"
 
 #include "jobs-local.h"
 
@@ -13,13 +14,24 @@ enum { NAMES_MAX = 4 };
 
 static struct buf names;
 
+static void on_saved(void *arg, int err)
+{
+	const struct node *node = arg;
+
+	if (err != 0)
+		log_warn("cannot write %s/" FILE_NAME ": %s", node->dir, strerror(-err));
+}
+
+static struct state_file file = {
+	.name = FILE_NAME, .what = "writing " FILE_NAME, .on_saved = on_saved, .is_tried_once = true
+};
+
 static void add(const struct settings *s, const char *name)
 {
 	buf_printf(&names, "%s\n", name);
 	if (s->sentinel_port != 0 && s->sentinel_master_name[0] == '\0')
 		log_warn("Sentinel clients may also ask for the former cluster-name %s, which new "
-			 "members do not know and a restart may forget: "
-			 "set sentinel-master-name to the name in use",
+			 "members do not know: set sentinel-master-name to the name in use",
 			 name);
 }
 
@@ -46,6 +58,9 @@ void former_names_open(const struct node *node, const char *previous)
 		}
 	}
 	buf_free(&text);
+	file.arg = (void *)node;
+	if (is_renamed)
+		state_file_save(&file, names.data, names.len);
 }
 
 const struct buf *former_names(void)
