@@ -1,5 +1,5 @@
 # Non-recursive: one make knows every dependency, so a parallel build is correct and nothing is built
-# twice. Each folder brings one fragment, local.mk, which lists its files by name. A module's fragment
+# twice. Each folder brings one fragment, local.mk, which lists its C files by name. A module's fragment
 # defines <MODULE>_LIBS: its archive and those below it. A program or module can only link what its own
 # fragment names, so the layering of docs/ARCHITECTURE.md holds at link time too.
 
@@ -71,6 +71,14 @@ include tests/local.mk
 include conf/local.mk
 include docs/local.mk
 include scripts/local.mk
+
+# The fragments do not list the headers and tables of src and include: the compiler tells make who uses them,
+# and this rule puts them into the tarball.
+dist-hook: dist-headers
+.PHONY: dist-headers
+dist-headers:
+	(cd $(top_srcdir) && find src include \( -name '*.h' -o -name '*.def' \) ! -path include/bulkhead/config.h | \
+		tar -c -h -f - -T -) | tar -x -f - -C "$(distdir)"
 
 lint:
 	$(top_srcdir)/scripts/lint

@@ -2,55 +2,6 @@
 noinst_LIBRARIES += src/base/libbase.a
 BASE_LIBS = src/base/libbase.a $(INIH_LIBS) $(MD_LIBS) -lm
 src_base_libbase_a_SOURCES = \
-	include/bulkhead/base/arg.h \
-	include/bulkhead/base/bits.h \
-	include/bulkhead/base/buf.h \
-	include/bulkhead/base/bytes.h \
-	include/bulkhead/base/clock.h \
-	include/bulkhead/base/cluster_mode.h \
-	include/bulkhead/base/cmdline.h \
-	include/bulkhead/base/colocate.def \
-	include/bulkhead/base/colocate.h \
-	include/bulkhead/base/commit.h \
-	include/bulkhead/base/credentials.h \
-	include/bulkhead/base/edits.h \
-	include/bulkhead/base/fault.h \
-	include/bulkhead/base/glob.h \
-	include/bulkhead/base/hash.h \
-	include/bulkhead/base/inline.h \
-	include/bulkhead/base/input.h \
-	include/bulkhead/base/install.h \
-	include/bulkhead/base/io.h \
-	include/bulkhead/base/json.h \
-	include/bulkhead/base/lines.h \
-	include/bulkhead/base/list.h \
-	include/bulkhead/base/log.h \
-	include/bulkhead/base/log_queue.h \
-	include/bulkhead/base/logfile.h \
-	include/bulkhead/base/machine.h \
-	include/bulkhead/base/mem.h \
-	include/bulkhead/base/mem_large.h \
-	include/bulkhead/base/murmur.h \
-	include/bulkhead/base/net.h \
-	include/bulkhead/base/newfile.h \
-	include/bulkhead/base/num.h \
-	include/bulkhead/base/panic.h \
-	include/bulkhead/base/password_note.h \
-	include/bulkhead/base/peers.h \
-	include/bulkhead/base/pools.def \
-	include/bulkhead/base/pools.h \
-	include/bulkhead/base/proctitle.h \
-	include/bulkhead/base/rand.h \
-	include/bulkhead/base/replicaof.h \
-	include/bulkhead/base/resident.h \
-	include/bulkhead/base/scratch.h \
-	include/bulkhead/base/settings-redis.def \
-	include/bulkhead/base/settings.def \
-	include/bulkhead/base/search_options.h \
-	include/bulkhead/base/settings.h \
-	include/bulkhead/base/spill.h \
-	include/bulkhead/base/thread.h \
-	include/bulkhead/base/url.h \
 	src/base/bits.c \
 	src/base/buf.c \
 	src/base/clock.c \
@@ -95,7 +46,6 @@ src_base_libbase_a_SOURCES = \
 	src/base/settings/machine.c \
 	src/base/settings/monitoring.c \
 	src/base/settings/loadmodule.c \
-	src/base/settings/loadmodule.h \
 	src/base/settings/option.c \
 	src/base/settings/redis-file.c \
 	src/base/settings/replicaof.c \
@@ -106,13 +56,11 @@ src_base_libbase_a_SOURCES = \
 	src/base/settings/rewrite.c \
 	src/base/settings/save-points.c \
 	src/base/settings/sentinel-file.c \
-	src/base/settings/settings-local.h \
 	src/base/settings/table.c \
 	src/base/settings/tls.c \
 	src/base/settings/value-lists.c \
 	src/base/settings/value.c \
 	src/base/sha.c \
-	src/base/siphash.h \
 	src/base/spill.c \
 	src/base/thread.c \
 	src/base/url.c \

@@ -1,12 +1,7 @@
 # config: settings and users. Part of bulkheadd.
 src_supervisor_libsupervisor_a_SOURCES += \
-	include/bulkhead/config/changes.h \
-	include/bulkhead/config/members.h \
-	include/bulkhead/config/start.h \
-	include/bulkhead/config/upgrade.h \
 	src/config/certificates.c \
 	src/config/cluster_secret.c \
-	src/config/config-local.h \
 	src/config/config_files.c \
 	src/config/config_report.c \
 	src/config/dropped_edits.c \
@@ -22,7 +17,6 @@ src_supervisor_libsupervisor_a_SOURCES += \
 	src/config/settings_send.c \
 	src/config/settings_sync.c \
 	src/config/upgrade_edits.c \
-	src/config/users-local.h \
 	src/config/users.c \
 	src/config/users_change.c \
 	src/config/users_default.c \

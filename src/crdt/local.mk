@@ -2,159 +2,77 @@
 noinst_LIBRARIES += src/crdt/libcrdt.a
 CRDT_LIBS = src/crdt/libcrdt.a src/log/liblog.a $(COMMAND_LIBS)
 src_crdt_libcrdt_a_SOURCES = \
-	include/bulkhead/crdt/accesses.h \
-	include/bulkhead/crdt/audit.h \
-	include/bulkhead/crdt/backlog.h \
-	include/bulkhead/crdt/copy.h \
-	include/bulkhead/crdt/definition.h \
-	include/bulkhead/crdt/delta.h \
-	include/bulkhead/crdt/diff.h \
-	include/bulkhead/crdt/history.h \
-	include/bulkhead/crdt/library.h \
-	include/bulkhead/crdt/relocate.h \
-	include/bulkhead/crdt/channel.h \
-	include/bulkhead/crdt/replica.h \
-	include/bulkhead/crdt/round.h \
-	include/bulkhead/crdt/subscribers.h \
-	include/bulkhead/crdt/unfinished.h \
-	include/bulkhead/crdt/wire.h \
 	src/crdt/audit/audit.c \
-	src/crdt/audit/audit.h \
 	src/crdt/audit/replace.c \
-	src/crdt/audit/replace.h \
 	src/crdt/cell/cell.c \
-	src/crdt/cell/cell.h \
 	src/crdt/cell/cell_codec.c \
 	src/crdt/cell/cell_digest.c \
-	src/crdt/cell/cell_digest.h \
 	src/crdt/cell/change.c \
-	src/crdt/cell/change.h \
 	src/crdt/cell/conflicts.c \
-	src/crdt/cell/conflicts.h \
 	src/crdt/cell/counter.c \
-	src/crdt/cell/counter.h \
 	src/crdt/convert.c \
 	src/crdt/copy/rebase.c \
-	src/crdt/copy/rebase.h \
 	src/crdt/copy/receiver.c \
-	src/crdt/copy/receiver.h \
 	src/crdt/copy/replacement.c \
-	src/crdt/copy/replacement.h \
 	src/crdt/copy/source.c \
-	src/crdt/copy/source.h \
 	src/crdt/cut.c \
-	src/crdt/cut.h \
 	src/crdt/diff/answer.c \
-	src/crdt/diff/answer.h \
 	src/crdt/diff/apply.c \
-	src/crdt/diff/apply.h \
 	src/crdt/diff/compare.c \
-	src/crdt/diff/compare.h \
 	src/crdt/diff/doubt.c \
-	src/crdt/diff/doubt.h \
 	src/crdt/diff/repeat.c \
-	src/crdt/diff/repeat.h \
 	src/crdt/diff/unfinished.c \
-	src/crdt/diff/unfinished.h \
 	src/crdt/diff/unit.c \
-	src/crdt/diff/unit.h \
 	src/crdt/diff/whole.c \
-	src/crdt/diff/whole.h \
 	src/crdt/diff/written.c \
-	src/crdt/diff/written.h \
 	src/crdt/history/commands.c \
-	src/crdt/history/commands.h \
 	src/crdt/history/forward.c \
-	src/crdt/history/forward.h \
 	src/crdt/history/marks.c \
-	src/crdt/history/marks.h \
 	src/crdt/history/revert.c \
-	src/crdt/history/revert.h \
 	src/crdt/history/ruling.c \
-	src/crdt/history/ruling.h \
 	src/crdt/history/steps.c \
-	src/crdt/history/steps.h \
 	src/crdt/history/term.c \
 	src/crdt/history/touched.c \
-	src/crdt/history/touched.h \
 	src/crdt/history/unsent.c \
-	src/crdt/history/unsent.h \
 	src/crdt/in_place.c \
-	src/crdt/in_place.h \
 	src/crdt/joint.c \
-	src/crdt/joint.h \
 	src/crdt/libraries.c \
-	src/crdt/libraries.h \
 	src/crdt/library_set.c \
-	src/crdt/library_set.h \
 	src/crdt/library_table.c \
-	src/crdt/library_table.h \
 	src/crdt/maintain.c \
 	src/crdt/merge/accesses.c \
-	src/crdt/merge/accesses.h \
 	src/crdt/merge/ahead.c \
-	src/crdt/merge/ahead.h \
 	src/crdt/merge/assembly.c \
-	src/crdt/merge/assembly.h \
 	src/crdt/merge/digest_key.c \
-	src/crdt/merge/digest_key.h \
 	src/crdt/merge/merge.c \
-	src/crdt/merge/merge.h \
 	src/crdt/merge/prune_ops.c \
-	src/crdt/merge/prune_ops.h \
 	src/crdt/merge/record.c \
-	src/crdt/merge/record.h \
 	src/crdt/merge/reference.c \
-	src/crdt/merge/reference.h \
 	src/crdt/merge/settle.c \
-	src/crdt/merge/settle.h \
 	src/crdt/merge/staged.c \
-	src/crdt/merge/staged.h \
 	src/crdt/merge/transact.c \
-	src/crdt/merge/transact.h \
 	src/crdt/object/backlog.c \
 	src/crdt/object/delta.c \
 	src/crdt/object/digest.c \
-	src/crdt/object/digest.h \
 	src/crdt/object/dirty.c \
-	src/crdt/object/dirty.h \
 	src/crdt/object/key.c \
-	src/crdt/object/key.h \
 	src/crdt/object/library_notice.c \
 	src/crdt/object/nameset.c \
-	src/crdt/object/nameset.h \
-	src/crdt/object/object.h \
 	src/crdt/object/op.c \
-	src/crdt/object/op.h \
 	src/crdt/object/recent.c \
-	src/crdt/object/recent.h \
 	src/crdt/object/refusal.c \
 	src/crdt/object/retention.c \
-	src/crdt/object/retention.h \
 	src/crdt/object/scratch.c \
-	src/crdt/object/scratch.h \
 	src/crdt/object/size.c \
-	src/crdt/object/size.h \
 	src/crdt/object/stamps.c \
-	src/crdt/object/stamps.h \
 	src/crdt/object/subscribers.c \
-	src/crdt/object/subscribers.h \
 	src/crdt/object/walk.c \
-	src/crdt/object/walk.h \
 	src/crdt/partition.c \
 	src/crdt/relocate.c \
-	src/crdt/partition.h \
-	src/crdt/replica-local.h \
 	src/crdt/replica.c \
-	src/crdt/round-local.h \
 	src/crdt/round.c \
 	src/crdt/serve.c \
-	src/crdt/serve.h \
 	src/crdt/upgrade.c \
-	src/crdt/upgrade.h \
 	src/crdt/collection.c \
-	src/crdt/collection.h \
-	src/crdt/registry.c \
-	src/crdt/registry.h \
-	src/crdt/object/sweep.h
+	src/crdt/registry.c
 src_crdt_libcrdt_a_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/src/crdt

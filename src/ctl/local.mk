@@ -6,27 +6,16 @@ CTL_LIBS = src/ctl/libctl.a src/net/libnet.a src/metrics/libmetrics.a $(TLS_LIBS
 CTL_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/src/ctl $(JANSSON_CFLAGS) $(ZLIB_CFLAGS)
 src_ctl_libctl_a_SOURCES = \
 	src/ctl/checkpoint.c \
-	src/ctl/checkpoint.h \
 	src/ctl/client.c \
-	src/ctl/client.h \
 	src/ctl/cluster.c \
-	src/ctl/cluster.h \
 	src/ctl/cluster_restore.c \
-	src/ctl/cluster_restore.h \
 	src/ctl/control.c \
-	src/ctl/control.h \
 	src/ctl/export.c \
-	src/ctl/export.h \
 	src/ctl/export_indexes.c \
-	src/ctl/export_indexes.h \
 	src/ctl/export_target.c \
-	src/ctl/export_target.h \
-	src/ctl/import/import-local.h \
 	src/ctl/import/import.c \
-	src/ctl/import/import.h \
 	src/ctl/import/import_backup.c \
 	src/ctl/import/import_cluster.c \
-	src/ctl/import/import_cluster.h \
 	src/ctl/import/import_commands.c \
 	src/ctl/import/import_files.c \
 	src/ctl/import/import_follow.c \
@@ -34,7 +23,6 @@ src_ctl_libctl_a_SOURCES = \
 	src/ctl/import/import_indexes.c \
 	src/ctl/import/import_members.c \
 	src/ctl/import/import_offset.c \
-	src/ctl/import/import_offset.h \
 	src/ctl/import/import_partitions.c \
 	src/ctl/import/import_pieces.c \
 	src/ctl/import/import_rdb.c \
@@ -46,49 +34,28 @@ src_ctl_libctl_a_SOURCES = \
 	src/ctl/import/import_spool.c \
 	src/ctl/import/import_strings.c \
 	src/ctl/import/import_tls.c \
-	src/ctl/import/import_tls.h \
 	src/ctl/login.c \
-	src/ctl/login.h \
 	src/ctl/losses.c \
-	src/ctl/losses.h \
 	src/ctl/options.c \
-	src/ctl/options.h \
 	src/ctl/program.c \
-	src/ctl/program.h \
 	src/ctl/replay.c \
-	src/ctl/replay.h \
 	src/ctl/shadow/call.c \
-	src/ctl/shadow/call.h \
 	src/ctl/shadow/compare.c \
-	src/ctl/shadow/compare.h \
 	src/ctl/shadow/judge.c \
-	src/ctl/shadow/judge.h \
 	src/ctl/shadow/keys.c \
-	src/ctl/shadow/keys.h \
 	src/ctl/shadow/mirror.c \
-	src/ctl/shadow/mirror.h \
 	src/ctl/shadow/relay.c \
-	src/ctl/shadow/relay.h \
 	src/ctl/shadow/replies.c \
-	src/ctl/shadow/replies.h \
 	src/ctl/shadow/report.c \
-	src/ctl/shadow/report.h \
 	src/ctl/shadow/rewrite.c \
 	src/ctl/shadow/rules.c \
 	src/ctl/shadow/shadow.c \
-	src/ctl/shadow/shadow.h \
 	src/ctl/shadow/tap.c \
-	src/ctl/shadow/tap.h \
 	src/ctl/shadow/wire.c \
-	src/ctl/shadow/wire.h \
 	src/ctl/top.c \
-	src/ctl/top.h \
 	src/ctl/top_frame.c \
-	src/ctl/top_frame.h \
 	src/ctl/verify.c \
-	src/ctl/verify.h \
-	src/ctl/usage.c \
-	src/ctl/usage.h
+	src/ctl/usage.c
 src_ctl_libctl_a_CPPFLAGS = $(CTL_CPPFLAGS) -DPKGLIBEXECDIR='"$(pkglibexecdir)"'
 
 bin_PROGRAMS += src/bulkheadctl

@@ -2,8 +2,6 @@
 noinst_LIBRARIES += src/effect/libeffect.a
 EFFECT_LIBS = src/effect/libeffect.a $(STORE_LIBS)
 src_effect_libeffect_a_SOURCES = \
-	include/bulkhead/effect/effect.h \
-	src/effect/apply-local.h \
 	src/effect/apply.c \
 	src/effect/codec.c \
 	src/effect/prune_effects.c \

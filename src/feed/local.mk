@@ -1,18 +1,12 @@
 # feed: the replication stream for Redis replicas. Only the writer needs the store and rdb.
 noinst_LIBRARIES += src/feed/libfeed.a
 src_feed_libfeed_a_SOURCES = \
-	include/bulkhead/feed/needs.def \
-	include/bulkhead/feed/reader.h \
-	include/bulkhead/feed/writer.h \
 	src/feed/command.c \
-	src/feed/feed-local.h \
 	src/feed/indexes.c \
 	src/feed/reader.c \
-	src/feed/ring.h \
 	src/feed/segment.c \
 	src/feed/spans.c \
 	src/feed/stale.c \
 	src/feed/translate.c \
-	src/feed/type.h \
 	src/feed/writer.c
 src_feed_libfeed_a_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/src/feed

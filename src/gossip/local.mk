@@ -7,8 +7,6 @@ src_bulkhead_gossip_SOURCES = \
 	src/gossip/crash.c \
 	src/gossip/dial.c \
 	src/gossip/file.c \
-	src/gossip/file.h \
-	src/gossip/gossip.h \
 	src/gossip/host.c \
 	src/gossip/main.c \
 	src/gossip/management.c \

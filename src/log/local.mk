@@ -2,23 +2,7 @@
 noinst_LIBRARIES += src/log/liblog.a
 LOG_LIBS = src/log/liblog.a $(EFFECT_LIBS)
 src_log_liblog_a_SOURCES = \
-	include/bulkhead/log/buffer.h \
-	include/bulkhead/log/checkpoint.h \
-	include/bulkhead/log/escrow.h \
-	include/bulkhead/log/file.h \
-	include/bulkhead/log/frame.h \
-	include/bulkhead/log/names.h \
-	include/bulkhead/log/newer.h \
-	include/bulkhead/log/parts.h \
-	include/bulkhead/log/reader.h \
-	include/bulkhead/log/recovery.h \
-	include/bulkhead/log/reshard_stream.h \
-	include/bulkhead/log/rule.h \
-	include/bulkhead/log/split.h \
-	include/bulkhead/log/unsynced.h \
-	include/bulkhead/log/writer.h \
 	src/log/buffer.c \
-	src/log/checkpoint-local.h \
 	src/log/checkpoint.c \
 	src/log/checkpoint_libraries.c \
 	src/log/checkpoint_postponed.c \

@@ -2,260 +2,116 @@
 noinst_LIBRARIES += src/mesh/libmesh.a
 MESH_LIBS = src/mesh/libmesh.a $(CRDT_LIBS)
 src_mesh_libmesh_a_SOURCES = \
-	include/bulkhead/mesh/vote_state.h \
-	include/bulkhead/mesh/barrier.h \
-	include/bulkhead/mesh/clock_check.h \
-	include/bulkhead/mesh/colocation.h \
-	include/bulkhead/mesh/culprits.h \
-	include/bulkhead/mesh/file.h \
-	include/bulkhead/mesh/management.h \
-	include/bulkhead/mesh/mesh.h \
-	include/bulkhead/mesh/messages.h \
-	include/bulkhead/mesh/page.h \
-	include/bulkhead/mesh/partset.h \
-	include/bulkhead/mesh/primary.h \
-	include/bulkhead/mesh/protocol.h \
-	include/bulkhead/mesh/stopping.h \
-	include/bulkhead/mesh/routes.h \
-	include/bulkhead/mesh/trim.h \
-	include/bulkhead/mesh/table.h \
-	include/bulkhead/mesh/torn.h \
-	include/bulkhead/mesh/unsent.h \
-	include/bulkhead/mesh/user_sources.h \
-	include/bulkhead/mesh/table_file.h \
 	src/mesh/audit/audit.c \
-	src/mesh/audit/audit.h \
 	src/mesh/audit/audit_compare.c \
-	src/mesh/audit/audit_compare.h \
 	src/mesh/audit/audit_relay.c \
-	src/mesh/audit/audit_relay.h \
 	src/mesh/catch_up.c \
-	src/mesh/catch_up.h \
 	src/mesh/check.c \
 	src/mesh/commands.c \
-	src/mesh/commands.h \
 	src/mesh/consensus/campaign.c \
-	src/mesh/consensus/campaign.h \
 	src/mesh/consensus/commit.c \
-	src/mesh/consensus/commit.h \
 	src/mesh/consensus/consensus.c \
-	src/mesh/consensus/consensus.h \
 	src/mesh/consensus/describe.c \
-	src/mesh/consensus/describe.h \
 	src/mesh/consensus/election_state.c \
-	src/mesh/consensus/election_state.h \
 	src/mesh/consensus/source.c \
-	src/mesh/consensus/source.h \
 	src/mesh/consensus/suspension.c \
-	src/mesh/consensus/suspension.h \
 	src/mesh/consensus/vote_state.c \
-	src/mesh/consensus/vote_state.h \
 	src/mesh/consensus/voters.c \
-	src/mesh/consensus/voters.h \
 	src/mesh/failover.c \
-	src/mesh/failover.h \
 	src/mesh/handshake.c \
-	src/mesh/handshake.h \
 	src/mesh/idle.c \
-	src/mesh/idle.h \
 	src/mesh/membership/absence.c \
-	src/mesh/membership/absence.h \
 	src/mesh/membership/addresses.c \
-	src/mesh/membership/addresses.h \
 	src/mesh/membership/clock_check.c \
 	src/mesh/membership/cluster_id.c \
-	src/mesh/membership/cluster_id.h \
 	src/mesh/membership/leave.c \
-	src/mesh/membership/leave.h \
 	src/mesh/membership/members.c \
-	src/mesh/membership/members.h \
 	src/mesh/membership/origins.c \
-	src/mesh/membership/origins.h \
 	src/mesh/membership/reach.c \
-	src/mesh/membership/reach.h \
 	src/mesh/membership/table.c \
 	src/mesh/membership/unawaited.c \
-	src/mesh/membership/unawaited.h \
 	src/mesh/membership/version.c \
-	src/mesh/membership/version.h \
 	src/mesh/membership/vetting.c \
-	src/mesh/membership/vetting.h \
 	src/mesh/mesh.c \
 	src/mesh/offsets.c \
-	src/mesh/offsets.h \
 	src/mesh/page.c \
 	src/mesh/peer_input.c \
-	src/mesh/peer_input.h \
 	src/mesh/peer_link.c \
-	src/mesh/peer_link.h \
 	src/mesh/placement/balance.c \
-	src/mesh/placement/balance.h \
 	src/mesh/placement/load.c \
-	src/mesh/placement/load.h \
 	src/mesh/placement/ownership.c \
-	src/mesh/placement/ownership.h \
 	src/mesh/placement/placement.c \
-	src/mesh/placement/placement.h \
 	src/mesh/placement/release.c \
-	src/mesh/placement/release.h \
 	src/mesh/placement/routes.c \
-	src/mesh/placement/routes.h \
 	src/mesh/primary/announce.c \
-	src/mesh/primary/announce.h \
 	src/mesh/primary/crash.c \
-	src/mesh/primary/crash.h \
 	src/mesh/primary/election.c \
-	src/mesh/primary/election.h \
 	src/mesh/primary/handover.c \
-	src/mesh/primary/handover.h \
 	src/mesh/primary/leaders.c \
-	src/mesh/primary/leaders.h \
 	src/mesh/primary/mode.c \
-	src/mesh/primary/mode.h \
 	src/mesh/primary/primary.c \
-	src/mesh/primary/primary.h \
 	src/mesh/primary/priority.c \
-	src/mesh/primary/priority.h \
 	src/mesh/primary/quorum.c \
-	src/mesh/primary/quorum.h \
 	src/mesh/primary/unmerged.c \
-	src/mesh/primary/unmerged.h \
 	src/mesh/rebalance.c \
-	src/mesh/rebalance.h \
 	src/mesh/recover.c \
 	src/mesh/rule.c \
-	src/mesh/rule.h \
 	src/mesh/rule_change.c \
-	src/mesh/rule_change.h \
-	src/mesh/recover.h \
 	src/mesh/shard_repair.c \
-	src/mesh/shard_repair.h \
 	src/mesh/shard_view.c \
-	src/mesh/shard_view.h \
-	src/mesh/state/accesses.h \
-	src/mesh/state/audit.h \
-	src/mesh/state/barriers.h \
-	src/mesh/state/causal.h \
-	src/mesh/state/consensus.h \
-	src/mesh/state/crash.h \
-	src/mesh/state/definitions.h \
-	src/mesh/state/late.h \
 	src/mesh/state/lookup.c \
-	src/mesh/state/lookup.h \
-	src/mesh/state/membership.h \
-	src/mesh/state/mesh.h \
-	src/mesh/state/messages.h \
-	src/mesh/state/offsets.h \
-	src/mesh/state/placement.h \
-	src/mesh/state/primary.h \
-	src/mesh/state/rollback.h \
-	src/mesh/state/spool.h \
-	src/mesh/state/subscribers.h \
-	src/mesh/state/whole.h \
 	src/mesh/status.c \
 	src/mesh/sync/accesses.c \
-	src/mesh/sync/accesses.h \
 	src/mesh/sync/ack.c \
-	src/mesh/sync/ack.h \
 	src/mesh/sync/batching.c \
-	src/mesh/sync/batching.h \
 	src/mesh/sync/causal/cuts.c \
-	src/mesh/sync/causal/cuts.h \
 	src/mesh/sync/causal/gate.c \
-	src/mesh/sync/causal/gate.h \
 	src/mesh/sync/causal/library_set.c \
-	src/mesh/sync/causal/library_set.h \
 	src/mesh/sync/causal/log.c \
-	src/mesh/sync/causal/log.h \
 	src/mesh/sync/causal/pending.c \
-	src/mesh/sync/causal/pending.h \
 	src/mesh/sync/causal/replace.c \
-	src/mesh/sync/causal/replace.h \
 	src/mesh/sync/causal/room.c \
-	src/mesh/sync/causal/room.h \
 	src/mesh/sync/causal/rounds.c \
-	src/mesh/sync/causal/rounds.h \
 	src/mesh/sync/copy.c \
-	src/mesh/sync/copy.h \
 	src/mesh/sync/culprits.c \
-	src/mesh/sync/culprits.h \
 	src/mesh/sync/definition_acks.c \
-	src/mesh/sync/definition_acks.h \
 	src/mesh/sync/definitions.c \
-	src/mesh/sync/definitions.h \
 	src/mesh/sync/inbox.c \
-	src/mesh/sync/inbox.h \
 	src/mesh/sync/late/answer.c \
-	src/mesh/sync/late/answer.h \
 	src/mesh/sync/late/case.c \
-	src/mesh/sync/late/case.h \
 	src/mesh/sync/late/displaced.c \
-	src/mesh/sync/late/displaced.h \
 	src/mesh/sync/late/fetch.c \
-	src/mesh/sync/late/fetch.h \
 	src/mesh/sync/late/flushes.c \
-	src/mesh/sync/late/flushes.h \
 	src/mesh/sync/late/keeper.c \
-	src/mesh/sync/late/keeper.h \
 	src/mesh/sync/late/terms.c \
-	src/mesh/sync/late/terms.h \
 	src/mesh/sync/late/transactions.c \
-	src/mesh/sync/late/transactions.h \
 	src/mesh/sync/late/withdraw.c \
-	src/mesh/sync/late/withdraw.h \
 	src/mesh/sync/libraries.c \
-	src/mesh/sync/libraries.h \
 	src/mesh/sync/management.c \
-	src/mesh/sync/management.h \
 	src/mesh/sync/messages.c \
-	src/mesh/sync/messages.h \
 	src/mesh/sync/push.c \
-	src/mesh/sync/push.h \
 	src/mesh/sync/read_barrier.c \
-	src/mesh/sync/read_barrier.h \
 	src/mesh/sync/records.c \
-	src/mesh/sync/records.h \
 	src/mesh/sync/repair.c \
-	src/mesh/sync/repair.h \
 	src/mesh/sync/report.c \
-	src/mesh/sync/report.h \
 	src/mesh/sync/rollback/restore.c \
-	src/mesh/sync/rollback/restore.h \
 	src/mesh/sync/rollback/rollback.c \
-	src/mesh/sync/rollback/rollback.h \
 	src/mesh/sync/rollback/save.c \
-	src/mesh/sync/rollback/save.h \
 	src/mesh/sync/spool.c \
-	src/mesh/sync/spool.h \
 	src/mesh/sync/subscribers.c \
-	src/mesh/sync/subscribers.h \
 	src/mesh/sync/transfer.c \
-	src/mesh/sync/transfer.h \
 	src/mesh/sync/whole/base.c \
-	src/mesh/sync/whole/base.h \
 	src/mesh/sync/whole/group.c \
-	src/mesh/sync/whole/group.h \
 	src/mesh/sync/whole/loose.c \
-	src/mesh/sync/whole/loose.h \
 	src/mesh/sync/whole/parts.c \
-	src/mesh/sync/whole/parts.h \
 	src/mesh/sync/whole/undo.c \
-	src/mesh/sync/whole/undo.h \
 	src/mesh/transport/channel.c \
-	src/mesh/transport/channel.h \
 	src/mesh/transport/connection.c \
-	src/mesh/transport/connection.h \
 	src/mesh/transport/durable.c \
-	src/mesh/transport/durable.h \
 	src/mesh/transport/flow.c \
-	src/mesh/transport/flow.h \
 	src/mesh/transport/lanes.c \
-	src/mesh/transport/lanes.h \
 	src/mesh/trim.c \
 	src/mesh/util/containers.c \
-	src/mesh/util/containers.h \
 	src/mesh/util/events.c \
-	src/mesh/util/events.h \
-	src/mesh/util/printable.c \
-	src/mesh/util/printable.h
+	src/mesh/util/printable.c
 src_mesh_libmesh_a_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/src/mesh

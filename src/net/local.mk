@@ -1,9 +1,6 @@
 # net: client sockets and timers in an event loop. The only module that uses libev.
 noinst_LIBRARIES += src/net/libnet.a
 src_net_libnet_a_SOURCES = \
-	include/bulkhead/net/linger.h \
-	include/bulkhead/net/loop.h \
-	include/bulkhead/net/ticker.h \
 	src/net/linger.c \
 	src/net/loop.c \
 	src/net/ticker.c

@@ -5,54 +5,33 @@ PROXY_LIBS = src/proxy/libproxy.a src/net/libnet.a src/info/libinfo.a src/feed/l
 PROXY_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/src/proxy
 src_proxy_libproxy_a_SOURCES = \
 	src/proxy/acl/acl_log.c \
-	src/proxy/acl/acl_log.h \
 	src/proxy/acl/audit.c \
-	src/proxy/acl/audit.h \
 	src/proxy/acl/changes.c \
-	src/proxy/acl/changes.h \
 	src/proxy/acl/sentinel_access.c \
-	src/proxy/acl/sentinel_access.h \
 	src/proxy/acl/users.c \
-	src/proxy/acl/users.h \
 	src/proxy/attach.c \
-	src/proxy/attach.h \
 	src/proxy/budget.c \
-	src/proxy/budget.h \
 	src/proxy/client/accept.c \
-	src/proxy/client/accept.h \
 	src/proxy/client/client.c \
-	src/proxy/client/client.h \
 	src/proxy/client/client_eviction.c \
-	src/proxy/client/client_eviction.h \
 	src/proxy/client/client_tls.c \
-	src/proxy/client/client_tls.h \
 	src/proxy/client/client_write.c \
-	src/proxy/client/client_write.h \
 	src/proxy/client/coalesce.c \
-	src/proxy/client/coalesce.h \
 	src/proxy/client/handshaker.c \
-	src/proxy/client/handshaker.h \
 	src/proxy/client/hangups.c \
-	src/proxy/client/hangups.h \
 	src/proxy/client/listeners.c \
-	src/proxy/client/listeners.h \
 	src/proxy/client/spinner.c \
-	src/proxy/client/spinner.h \
 	src/proxy/commands/acl_commands.c \
 	src/proxy/commands/arguments.c \
 	src/proxy/commands/auth.c \
 	src/proxy/commands/client_commands.c \
 	src/proxy/commands/client_list.c \
-	src/proxy/commands/commands.h \
 	src/proxy/commands/config_commands.c \
 	src/proxy/commands/connection_commands.c \
 	src/proxy/commands/crdt_commands.c \
-	src/proxy/commands/crdt_commands.h \
 	src/proxy/commands/debug_commands.c \
 	src/proxy/commands/failover_commands.c \
-	src/proxy/commands/failover_commands.h \
 	src/proxy/commands/forecast.c \
-	src/proxy/commands/forecast.h \
 	src/proxy/commands/info_command.c \
 	src/proxy/commands/latency_commands.c \
 	src/proxy/commands/latency_graph.c \
@@ -64,64 +43,38 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/commands/save_commands.c \
 	src/proxy/commands/script_commands.c \
 	src/proxy/commands/replicaof_commands.c \
-	src/proxy/commands/replicaof_commands.h \
 	src/proxy/commands/search_commands.c \
 	src/proxy/commands/server_commands.c \
 	src/proxy/commands/shutdown_command.c \
 	src/proxy/commands/slowlog_commands.c \
 	src/proxy/commands/sync_commands.c \
 	src/proxy/commands/table.c \
-	src/proxy/commands/table.h \
 	src/proxy/commands/tracking_commands.c \
 	src/proxy/commands/transaction_commands.c \
 	src/proxy/control/outbox.c \
-	src/proxy/control/outbox.h \
 	src/proxy/control/relay.c \
-	src/proxy/control/relay.h \
 	src/proxy/direct.c \
-	src/proxy/direct.h \
 	src/proxy/direct/answer.c \
-	src/proxy/direct/answer.h \
 	src/proxy/direct/lookahead.c \
-	src/proxy/direct/lookahead.h \
 	src/proxy/direct/range.c \
-	src/proxy/direct/range.h \
 	src/proxy/dispatch.c \
-	src/proxy/dispatch.h \
 	src/proxy/drain.c \
-	src/proxy/drain.h \
 	src/proxy/feature_hooks.c \
-	src/proxy/feature_hooks.h \
 	src/proxy/feed/cuts.c \
-	src/proxy/feed/cuts.h \
 	src/proxy/feed/link.c \
-	src/proxy/feed/link.h \
 	src/proxy/feed/replicas.c \
-	src/proxy/feed/replicas.h \
 	src/proxy/feed/roster.c \
-	src/proxy/feed/roster.h \
 	src/proxy/feed/stream.c \
 	src/proxy/feed/sync.c \
 	src/proxy/handover/give.c \
-	src/proxy/handover/give.h \
 	src/proxy/handover/record.c \
-	src/proxy/handover/record.h \
 	src/proxy/handover/reshard.c \
-	src/proxy/handover/reshard.h \
 	src/proxy/handover/shed.c \
-	src/proxy/handover/shed.h \
 	src/proxy/handover/take.c \
-	src/proxy/handover/take.h \
 	src/proxy/handover/transfer.c \
-	src/proxy/handover/transfer.h \
 	src/proxy/memory/bigmem.c \
-	src/proxy/memory/bigmem.h \
 	src/proxy/memory/slab.c \
-	src/proxy/memory/slab.h \
-	src/proxy/multi/forecast.h \
-	src/proxy/multi/transaction-local.h \
 	src/proxy/multi/transaction.c \
-	src/proxy/multi/transaction.h \
 	src/proxy/multi/transaction_forecast.c \
 	src/proxy/multi/transaction_lead.c \
 	src/proxy/multi/transaction_order.c \
@@ -130,178 +83,93 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/multi/transaction_request.c \
 	src/proxy/multi/transaction_search.c \
 	src/proxy/persist/export.c \
-	src/proxy/persist/export.h \
 	src/proxy/persist/migrate.c \
-	src/proxy/persist/migrate.h \
 	src/proxy/persist/migrator.c \
-	src/proxy/persist/migrator.h \
 	src/proxy/persist/snapshot.c \
-	src/proxy/persist/snapshot.h \
 	src/proxy/holds.c \
-	src/proxy/holds.h \
 	src/proxy/proxy.c \
 	src/proxy/pipeline.c \
-	src/proxy/pipeline.h \
-	src/proxy/proxy.h \
 	src/proxy/pubsub/audience.c \
-	src/proxy/pubsub/audience.h \
 	src/proxy/pubsub/forward.c \
 	src/proxy/pubsub/invalid.c \
 	src/proxy/pubsub/message_order.c \
-	src/proxy/pubsub/message_order.h \
 	src/proxy/pubsub/messages.c \
 	src/proxy/pubsub/monitor.c \
-	src/proxy/pubsub/monitor.h \
 	src/proxy/pubsub/pubsub.c \
-	src/proxy/pubsub/pubsub.h \
 	src/proxy/pubsub/push.c \
-	src/proxy/pubsub/push.h \
 	src/proxy/pubsub/tracking.c \
-	src/proxy/pubsub/tracking.h \
 	src/proxy/receive.c \
-	src/proxy/receive.h \
 	src/proxy/redirect/primary.c \
-	src/proxy/redirect/primary.h \
 	src/proxy/redirect/redirect.c \
-	src/proxy/redirect/redirect.h \
 	src/proxy/redirect/strong.c \
-	src/proxy/redirect/strong.h \
 	src/proxy/redirect/torn.c \
-	src/proxy/redirect/torn.h \
 	src/proxy/reply/loan.c \
-	src/proxy/reply/loan.h \
 	src/proxy/reply/merge.c \
-	src/proxy/reply/merge.h \
 	src/proxy/reply/outage.c \
-	src/proxy/reply/outage.h \
 	src/proxy/reply/output.c \
-	src/proxy/reply/output.h \
 	src/proxy/reply/pending.c \
-	src/proxy/reply/pending.h \
 	src/proxy/reply/reply.c \
-	src/proxy/reply/reply.h \
 	src/proxy/reply/unsaved.c \
-	src/proxy/reply/unsaved.h \
 	src/proxy/report/client_registry.c \
-	src/proxy/report/client_registry.h \
 	src/proxy/report/figures.c \
-	src/proxy/report/figures.h \
 	src/proxy/report/hotkeys.c \
-	src/proxy/report/hotkeys.h \
-	src/proxy/report/info.h \
 	src/proxy/report/info_bulkhead.c \
 	src/proxy/report/info_peers.c \
 	src/proxy/routing/absent.c \
-	src/proxy/routing/absent.h \
 	src/proxy/routing/admit.c \
-	src/proxy/routing/admit.h \
 	src/proxy/routing/again.c \
-	src/proxy/routing/again.h \
 	src/proxy/routing/awaited.c \
-	src/proxy/routing/awaited.h \
 	src/proxy/routing/barriers.c \
-	src/proxy/routing/barriers.h \
 	src/proxy/routing/batch.c \
-	src/proxy/routing/batch.h \
 	src/proxy/routing/blocked.c \
-	src/proxy/routing/blocked.h \
-	src/proxy/routing/blocked-local.h \
 	src/proxy/routing/blocked_acks.c \
 	src/proxy/routing/blocks.c \
-	src/proxy/routing/blocks.h \
 	src/proxy/routing/busy.c \
-	src/proxy/routing/busy.h \
 	src/proxy/routing/draft.c \
-	src/proxy/routing/draft.h \
 	src/proxy/routing/early.c \
-	src/proxy/routing/early.h \
 	src/proxy/routing/feed_node.c \
-	src/proxy/routing/feed_node.h \
 	src/proxy/routing/group.c \
-	src/proxy/routing/group.h \
 	src/proxy/routing/loaded.c \
-	src/proxy/routing/loaded.h \
 	src/proxy/routing/narrow.c \
-	src/proxy/routing/narrow.h \
 	src/proxy/routing/peek.c \
-	src/proxy/routing/peek.h \
 	src/proxy/routing/peer_wait.c \
-	src/proxy/routing/peer_wait.h \
 	src/proxy/routing/pop_form.c \
-	src/proxy/routing/pop_form.h \
-	src/proxy/routing/quarantine.h \
 	src/proxy/routing/queued.c \
-	src/proxy/routing/queued.h \
 	src/proxy/routing/quiet.c \
-	src/proxy/routing/quiet.h \
 	src/proxy/routing/route.c \
-	src/proxy/routing/route.h \
 	src/proxy/routing/saving.c \
-	src/proxy/routing/saving.h \
 	src/proxy/routing/scripts.c \
-	src/proxy/routing/scripts.h \
 	src/proxy/routing/shards.c \
-	src/proxy/routing/shards.h \
 	src/proxy/routing/sources.c \
-	src/proxy/routing/sources.h \
 	src/proxy/routing/suspended.c \
 	src/proxy/routing/throttle.c \
-	src/proxy/routing/throttle.h \
 	src/proxy/routing/undeclared.c \
-	src/proxy/routing/undeclared.h \
 	src/proxy/routing/used.c \
-	src/proxy/routing/used.h \
 	src/proxy/search/drop.c \
-	src/proxy/search/drop.h \
 	src/proxy/search/followers.c \
-	src/proxy/search/followers.h \
 	src/proxy/search/requests.c \
-	src/proxy/search/requests.h \
 	src/proxy/sentinel/channels.c \
-	src/proxy/sentinel/channels.h \
 	src/proxy/sentinel/events.c \
-	src/proxy/sentinel/events.h \
 	src/proxy/sentinel/sentinel.c \
-	src/proxy/sentinel/sentinel.h \
 	src/proxy/sentinel/subcommands.c \
-	src/proxy/sentinel/subcommands.h \
 	src/proxy/sentinel/view.c \
-	src/proxy/sentinel/view.h \
 	src/proxy/session/consumers.c \
-	src/proxy/session/consumers.h \
 	src/proxy/session/ending.c \
-	src/proxy/session/ending.h \
-	src/proxy/session/hooks.h \
 	src/proxy/session/loader.c \
-	src/proxy/session/loader.h \
-	src/proxy/session/replicaof.h \
 	src/proxy/session/move.c \
-	src/proxy/session/move.h \
 	src/proxy/session/pause.c \
-	src/proxy/session/pause.h \
 	src/proxy/session/session.c \
-	src/proxy/session/session.h \
 	src/proxy/stats/cross_shard.c \
-	src/proxy/stats/cross_shard.h \
 	src/proxy/stats/latency.c \
-	src/proxy/stats/latency.h \
 	src/proxy/stats/latency_series.c \
 	src/proxy/stats/slowlog.c \
-	src/proxy/stats/slowlog.h \
 	src/proxy/stats/slowlog_line.c \
 	src/proxy/stats/spans.c \
-	src/proxy/stats/spans.h \
 	src/proxy/stats/stats.c \
-	src/proxy/stats/stats.h \
 	src/proxy/util/quote.c \
-	src/proxy/util/quote.h \
 	src/proxy/util/redact.c \
-	src/proxy/util/redact.h \
-	src/proxy/util/request_text.h \
 	src/proxy/util/table.c \
-	src/proxy/util/table.h \
-	src/proxy/yield.c \
-	src/proxy/yield.h
+	src/proxy/yield.c
 src_proxy_libproxy_a_CPPFLAGS = $(PROXY_CPPFLAGS)
 
 pkglibexec_PROGRAMS += src/bulkhead-proxy

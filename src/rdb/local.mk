@@ -2,23 +2,16 @@
 noinst_LIBRARIES += src/rdb/librdb.a
 RDB_LIBS = src/rdb/librdb.a $(LZF_LIBS) $(STORE_LIBS)
 src_rdb_librdb_a_SOURCES = \
-	include/bulkhead/rdb/file.h \
-	include/bulkhead/rdb/indexes.h \
-	include/bulkhead/rdb/rdb.h \
-	include/bulkhead/rdb/save.h \
 	src/rdb/compact.c \
 	src/rdb/elements.c \
 	src/rdb/extent.c \
-	src/rdb/file-local.h \
 	src/rdb/file.c \
 	src/rdb/indexes.c \
 	src/rdb/listpack.c \
 	src/rdb/module.c \
-	src/rdb/rdb-local.h \
 	src/rdb/save.c \
 	src/rdb/string.c \
 	src/rdb/text.c \
-	src/rdb/type.h \
 	src/rdb/value.c \
 	src/rdb/ziplist.c
 src_rdb_librdb_a_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/src/rdb

@@ -2,9 +2,6 @@
 noinst_LIBRARIES += src/resp/libresp.a
 RESP_LIBS = src/resp/libresp.a $(BASE_LIBS)
 src_resp_libresp_a_SOURCES = \
-	include/bulkhead/resp/length.h \
-	include/bulkhead/resp/parser.h \
-	include/bulkhead/resp/writer.h \
 	src/resp/parser.c \
 	src/resp/reader.c \
 	src/resp/writer.c

@@ -2,7 +2,6 @@
 noinst_LIBRARIES += src/sandbox/libsandbox.a
 SANDBOX_LIBS = src/sandbox/libsandbox.a $(IPC_LIBS) $(SECCOMP_LIBS)
 src_sandbox_libsandbox_a_SOURCES = \
-	include/bulkhead/sandbox/sandbox.h \
 	src/sandbox/call_name.c \
 	src/sandbox/sandbox.c
 src_sandbox_libsandbox_a_CPPFLAGS = $(AM_CPPFLAGS) $(SECCOMP_CFLAGS) -I$(builddir)/src/sandbox

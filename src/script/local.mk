@@ -7,27 +7,20 @@ noinst_LIBRARIES += src/script/libscript.a
 SCRIPT_LIBS = src/script/libscript.a $(COMMAND_LIBS) $(LUA_LIBS)
 src_script_libscript_a_CPPFLAGS = $(AM_CPPFLAGS) $(LUA_CFLAGS)
 src_script_libscript_a_SOURCES = \
-	include/bulkhead/script/sandbox.h \
-	include/bulkhead/script/script.h \
 	src/script/api.c \
 	src/script/base.c \
 	src/script/bit.c \
 	src/script/blocks.c \
-	src/script/blocks.h \
 	src/script/bytecode.c \
-	src/script/bytecode.h \
 	src/script/call.c \
 	src/script/cjson.c \
-	src/script/cjson.h \
 	src/script/cjson_decode.c \
 	src/script/cjson_encode.c \
 	src/script/cmsgpack.c \
-	src/script/cmsgpack.h \
 	src/script/cmsgpack_unpack.c \
 	src/script/convert.c \
 	src/script/coroutine.c \
 	src/script/engine.c \
-	src/script/engine.h \
 	src/script/eval.c \
 	src/script/fcall.c \
 	src/script/fetch.c \
@@ -35,7 +28,6 @@ src_script_libscript_a_SOURCES = \
 	src/script/frame.c \
 	src/script/heap.c \
 	src/script/interrupt.c \
-	src/script/interrupt.h \
 	src/script/library.c \
 	src/script/math.c \
 	src/script/numbers.c \
@@ -43,9 +35,7 @@ src_script_libscript_a_SOURCES = \
 	src/script/pattern.c \
 	src/script/protect.c \
 	src/script/reach.c \
-	src/script/reach.h \
 	src/script/sandbox.c \
-	src/script/script-local.h \
 	src/script/source.c \
 	src/script/string.c \
 	src/script/struct.c \

@@ -3,48 +3,6 @@ noinst_LIBRARIES += src/store/libstore.a
 STORE_LIBS = src/store/libstore.a src/json/libjson.a $(IPC_LIBS)
 STORE_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/src/store
 src_store_libstore_a_SOURCES = \
-	include/bulkhead/store/arena.h \
-	include/bulkhead/store/catalog.h \
-	include/bulkhead/store/channel_counts.h \
-	include/bulkhead/store/channels.h \
-	include/bulkhead/store/compact.h \
-	include/bulkhead/store/defrag.h \
-	include/bulkhead/store/dict.h \
-	include/bulkhead/store/digest.h \
-	include/bulkhead/store/dots.h \
-	include/bulkhead/store/effect.def \
-	include/bulkhead/store/effect.h \
-	include/bulkhead/store/entry.h \
-	include/bulkhead/store/fold.h \
-	include/bulkhead/store/gate.h \
-	include/bulkhead/store/image.h \
-	include/bulkhead/store/intent.h \
-	include/bulkhead/store/keyspace.h \
-	include/bulkhead/store/memory.h \
-	include/bulkhead/store/mutate.h \
-	include/bulkhead/store/notify.h \
-	include/bulkhead/store/otree.h \
-	include/bulkhead/store/pack.h \
-	include/bulkhead/store/post.h \
-	include/bulkhead/store/post_client.h \
-	include/bulkhead/store/prune.h \
-	include/bulkhead/store/range.h \
-	include/bulkhead/store/reader.h \
-	include/bulkhead/store/refills.h \
-	include/bulkhead/store/replaced.h \
-	include/bulkhead/store/replicated.h \
-	include/bulkhead/store/scripts.h \
-	include/bulkhead/store/shard.h \
-	include/bulkhead/store/tracking.h \
-	include/bulkhead/store/tx.h \
-	include/bulkhead/store/unchanged.h \
-	include/bulkhead/store/undo_spill.h \
-	include/bulkhead/store/upkeep.h \
-	include/bulkhead/store/value.h \
-	include/bulkhead/store/vector.h \
-	include/bulkhead/store/watch.h \
-	include/bulkhead/store/watch_keys.h \
-	src/store/arena/arena-local.h \
 	src/store/arena/arena.c \
 	src/store/arena/arena_chunks.c \
 	src/store/arena/arena_large.c \
@@ -53,39 +11,30 @@ src_store_libstore_a_SOURCES = \
 	src/store/arena/arena_small.c \
 	src/store/arena/arena_verify.c \
 	src/store/arena/census.c \
-	src/store/arena/census.h \
 	src/store/arena/memory.c \
 	src/store/catalog.c \
-	src/store/container/dict-local.h \
 	src/store/container/dict.c \
 	src/store/container/dict_scan.c \
-	src/store/container/otree-local.h \
 	src/store/container/otree.c \
 	src/store/container/otree_build.c \
 	src/store/container/otree_verify.c \
-	src/store/container/pack-local.h \
 	src/store/container/pack.c \
 	src/store/container/pack_element.c \
 	src/store/effect.c \
-	src/store/keyspace/entry-local.h \
 	src/store/keyspace/entry.c \
 	src/store/keyspace/image.c \
 	src/store/keyspace/key.c \
-	src/store/keyspace/keyspace-local.h \
 	src/store/keyspace/keyspace.c \
 	src/store/keyspace/keyspace_digest.c \
 	src/store/keyspace/keyspace_verify.c \
-	src/store/keyspace/mutate-local.h \
 	src/store/keyspace/mutate.c \
 	src/store/keyspace/mutate_db.c \
 	src/store/keyspace/mutate_ttl.c \
 	src/store/keyspace/prefetch.c \
-	src/store/keyspace/reader-local.h \
 	src/store/keyspace/reader.c \
 	src/store/keyspace/reader_collection.c \
 	src/store/keyspace/reader_pack.c \
 	src/store/keyspace/reader_scripts.c \
-	src/store/keyspace/value-local.h \
 	src/store/keyspace/value.c \
 	src/store/notify/channel_counts.c \
 	src/store/notify/channels.c \
@@ -95,19 +44,13 @@ src_store_libstore_a_SOURCES = \
 	src/store/notify/tracking.c \
 	src/store/notify/watch.c \
 	src/store/reclaim/access.c \
-	src/store/reclaim/defrag-local.h \
 	src/store/reclaim/defrag.c \
 	src/store/reclaim/defrag_move.c \
 	src/store/reclaim/evict.c \
-	src/store/reclaim/expire-local.h \
 	src/store/reclaim/expire.c \
 	src/store/reclaim/lazyfree.c \
-	src/store/reclaim/lazyfree.h \
 	src/store/replication/dot_array.c \
-	src/store/replication/dot_array.h \
-	src/store/replication/dots-local.h \
 	src/store/replication/dots.c \
-	src/store/replication/fold-local.h \
 	src/store/replication/fold.c \
 	src/store/replication/replaced.c \
 	src/store/replication/replicated.c \
@@ -117,12 +60,10 @@ src_store_libstore_a_SOURCES = \
 	src/store/tx/compact.c \
 	src/store/tx/lock_check.c \
 	src/store/tx/prune.c \
-	src/store/tx/tx-local.h \
 	src/store/tx/tx.c \
 	src/store/tx/tx_lock.c \
 	src/store/tx/tx_recover.c \
 	src/store/tx/undo_check.c \
 	src/store/tx/undo_index.c \
-	src/store/tx/undo_index.h \
 	src/store/tx/undo_spill.c
 src_store_libstore_a_CPPFLAGS = $(STORE_CPPFLAGS)

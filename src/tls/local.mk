@@ -2,10 +2,6 @@
 noinst_LIBRARIES += src/tls/libtls.a
 TLS_LIBS = src/tls/libtls.a $(BASE_LIBS) $(OPENSSL_LIBS)
 src_tls_libtls_a_SOURCES = \
-	include/bulkhead/tls/context.h \
-	include/bulkhead/tls/digest.h \
-	include/bulkhead/tls/session.h \
-	include/bulkhead/tls/stream.h \
 	src/tls/bundle.c \
 	src/tls/context.c \
 	src/tls/digest.c \
@@ -14,6 +10,5 @@ src_tls_libtls_a_SOURCES = \
 	src/tls/pem.c \
 	src/tls/psk.c \
 	src/tls/session.c \
-	src/tls/stream.c \
-	src/tls/tls-local.h
+	src/tls/stream.c
 src_tls_libtls_a_CPPFLAGS = $(AM_CPPFLAGS) $(OPENSSL_CFLAGS)

@@ -5,135 +5,71 @@ WORKER_LIBS = src/worker/libworker.a src/search/changes/libchanges.a src/search/
 WORKER_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/src/worker
 src_worker_libworker_a_SOURCES = \
 	src/worker/attach.c \
-	src/worker/attach.h \
 	src/worker/blocking/departed.c \
-	src/worker/blocking/departed.h \
 	src/worker/blocking/narrowed.c \
-	src/worker/blocking/narrowed.h \
-	src/worker/blocking/waiters-local.h \
 	src/worker/blocking/waiters.c \
-	src/worker/blocking/waiters.h \
 	src/worker/blocking/waiters_serve.c \
 	src/worker/causal.c \
-	src/worker/causal.h \
 	src/worker/causal_state.c \
-	src/worker/causal_state.h \
 	src/worker/checkpoint/copier.c \
-	src/worker/checkpoint/copier.h \
-	src/worker/checkpoint/saver-local.h \
 	src/worker/checkpoint/saver.c \
-	src/worker/checkpoint/saver.h \
 	src/worker/checkpoint/saver_rules.c \
 	src/worker/checkpoint/saver_thread.c \
 	src/worker/checkpoint/snapshot.c \
-	src/worker/checkpoint/snapshot.h \
 	src/worker/crash.c \
-	src/worker/crash.h \
 	src/worker/crossshard/bell.c \
-	src/worker/crossshard/bell.h \
-	src/worker/crossshard/fence-local.h \
 	src/worker/crossshard/fence.c \
-	src/worker/crossshard/fence.h \
 	src/worker/crossshard/fence_home.c \
 	src/worker/crossshard/fence_part.c \
 	src/worker/crossshard/fence_recover.c \
 	src/worker/crossshard/group.c \
-	src/worker/crossshard/group.h \
 	src/worker/crossshard/order.c \
-	src/worker/crossshard/order.h \
 	src/worker/crossshard/part_reply.c \
-	src/worker/crossshard/part_reply.h \
 	src/worker/crossshard/wait.c \
-	src/worker/crossshard/wait.h \
 	src/worker/exit_pipe.c \
-	src/worker/exit_pipe.h \
 	src/worker/format.c \
-	src/worker/format.h \
 	src/worker/hooks.c \
-	src/worker/hooks.h \
 	src/worker/life.c \
-	src/worker/life.h \
 	src/worker/memory/budget.c \
-	src/worker/memory/budget.h \
 	src/worker/memory/claim.c \
-	src/worker/memory/claim.h \
 	src/worker/memory/defragger.c \
-	src/worker/memory/defragger.h \
 	src/worker/memory/eviction.c \
-	src/worker/memory/eviction.h \
 	src/worker/memory/history.c \
-	src/worker/memory/history.h \
 	src/worker/memory/huge_pages.c \
-	src/worker/memory/huge_pages.h \
 	src/worker/memory/room.c \
-	src/worker/memory/room.h \
 	src/worker/memory/usage.c \
-	src/worker/memory/usage.h \
 	src/worker/peer_throttle.c \
-	src/worker/peer_throttle.h \
 	src/worker/replication.c \
-	src/worker/replication.h \
 	src/worker/request/ahead.c \
-	src/worker/request/ahead.h \
 	src/worker/request/blob.c \
-	src/worker/request/blob.h \
 	src/worker/request/calls.c \
-	src/worker/request/calls.h \
 	src/worker/request/feed_host.c \
-	src/worker/request/feed_host.h \
 	src/worker/request/hold.c \
-	src/worker/request/hold.h \
 	src/worker/request/index_args.c \
-	src/worker/request/index_args.h \
 	src/worker/request/index_commands.c \
-	src/worker/request/index_commands.h \
 	src/worker/request/index_keys.c \
-	src/worker/request/index_keys.h \
 	src/worker/request/index_rights.c \
-	src/worker/request/index_rights.h \
 	src/worker/request/link_set.c \
-	src/worker/request/link_set.h \
 	src/worker/request/links.c \
-	src/worker/request/links.h \
 	src/worker/request/loop.c \
-	src/worker/request/loop.h \
 	src/worker/request/messages.c \
-	src/worker/request/messages.h \
 	src/worker/request/ownership.c \
-	src/worker/request/ownership.h \
 	src/worker/request/placed.c \
-	src/worker/request/placed.h \
 	src/worker/request/publish.c \
-	src/worker/request/publish.h \
 	src/worker/request/reply.c \
-	src/worker/request/reply.h \
 	src/worker/request/rules.c \
-	src/worker/request/rules.h \
 	src/worker/request/script.c \
-	src/worker/request/script.h \
 	src/worker/request/search_host.c \
-	src/worker/request/search_host.h \
 	src/worker/request/search_places.c \
-	src/worker/request/search_places.h \
 	src/worker/request/serve.c \
-	src/worker/request/serve.h \
 	src/worker/request/steps.c \
-	src/worker/request/steps.h \
 	src/worker/reshard.c \
-	src/worker/reshard.h \
 	src/worker/scheduling.c \
-	src/worker/scheduling.h \
 	src/worker/stop.c \
-	src/worker/stop.h \
 	src/worker/successor.c \
-	src/worker/successor.h \
 	src/worker/upkeep.c \
-	src/worker/upkeep.h \
 	src/worker/verify.c \
-	src/worker/verify.h \
-	src/worker/wal/log-local.h \
 	src/worker/wal/log.c \
-	src/worker/wal/log.h \
 	src/worker/wal/log_checkpoint.c \
 	src/worker/wal/log_escrow.c \
 	src/worker/wal/log_files.c \
@@ -142,9 +78,7 @@ src_worker_libworker_a_SOURCES = \
 	src/worker/wal/log_open.c \
 	src/worker/wal/log_tail.c \
 	src/worker/wal/log_thread.c \
-	src/worker/wal/spill_file.c \
-	src/worker/wal/spill_file.h \
-	src/worker/worker.h
+	src/worker/wal/spill_file.c
 src_worker_libworker_a_CPPFLAGS = $(WORKER_CPPFLAGS)
 
 pkglibexec_PROGRAMS += src/bulkhead-worker

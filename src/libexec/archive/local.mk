@@ -5,50 +5,33 @@ ARCHIVER_LIBS = src/libexec/archive/libarchiver.a src/mesh/libmesh.a $(LOG_LIBS)
 	$(CURL_LIBS) $(JANSSON_LIBS) $(ZSTD_LIBS) -lpthread
 src_libexec_archive_libarchiver_a_SOURCES = \
 	src/libexec/archive/ancestry.c \
-	src/libexec/archive/ancestry.h \
-	src/libexec/archive/archive-local.h \
 	src/libexec/archive/archiver.c \
 	src/libexec/archive/aws_credentials.c \
-	src/libexec/archive/aws_credentials.h \
 	src/libexec/archive/aws_keys.c \
-	src/libexec/archive/aws_keys.h \
 	src/libexec/archive/aws_role.c \
-	src/libexec/archive/aws_role.h \
 	src/libexec/archive/checkpoints.c \
 	src/libexec/archive/cut.c \
 	src/libexec/archive/directory.c \
 	src/libexec/archive/download.c \
-	src/libexec/archive/download.h \
 	src/libexec/archive/dropped.c \
-	src/libexec/archive/dropped.h \
 	src/libexec/archive/garbage.c \
 	src/libexec/archive/http.c \
-	src/libexec/archive/http.h \
 	src/libexec/archive/join.c \
 	src/libexec/archive/logs.c \
 	src/libexec/archive/manifest.c \
-	src/libexec/archive/manifest.h \
 	src/libexec/archive/moment.c \
-	src/libexec/archive/moment.h \
 	src/libexec/archive/names.c \
 	src/libexec/archive/notes.c \
 	src/libexec/archive/object.c \
-	src/libexec/archive/object.h \
-	src/libexec/archive/place-local.h \
 	src/libexec/archive/place.c \
-	src/libexec/archive/place.h \
 	src/libexec/archive/probe.c \
 	src/libexec/archive/progress.c \
-	src/libexec/archive/progress.h \
 	src/libexec/archive/prune.c \
 	src/libexec/archive/restore.c \
 	src/libexec/archive/s3.c \
 	src/libexec/archive/stage.c \
-	src/libexec/archive/stage.h \
 	src/libexec/archive/tail.c \
-	src/libexec/archive/tail.h \
-	src/libexec/archive/users.c \
-	src/libexec/archive/users.h
+	src/libexec/archive/users.c
 src_libexec_archive_libarchiver_a_CPPFLAGS = $(AM_CPPFLAGS) $(CURL_CFLAGS) $(JANSSON_CFLAGS) $(ZSTD_CFLAGS)
 
 pkglibexec_PROGRAMS += src/bulkhead-archiver

@@ -1,7 +1,6 @@
 # escrow: bulkhead-escrow, which saves for shards that are down or busy what they have not.
 pkglibexec_PROGRAMS += src/bulkhead-escrow
 src_bulkhead_escrow_SOURCES = \
-	src/libexec/escrow/agent.h \
 	src/libexec/escrow/main.c \
 	src/libexec/escrow/rings.c \
 	src/libexec/escrow/stand_in.c \

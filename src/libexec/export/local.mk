@@ -2,16 +2,13 @@
 pkglibexec_PROGRAMS += src/bulkhead-export
 src_bulkhead_export_SOURCES = \
 	src/libexec/export/batch.c \
-	src/libexec/export/batch.h \
 	src/libexec/export/batch_load.c \
 	src/libexec/export/builder.c \
-	src/libexec/export/builder.h \
 	src/libexec/export/builder_files.c \
 	src/libexec/export/builder_pages.c \
 	src/libexec/export/copy.c \
 	src/libexec/export/cut.c \
 	src/libexec/export/divide.c \
-	src/libexec/export/export-local.h \
 	src/libexec/export/file.c \
 	src/libexec/export/incomplete.c \
 	src/libexec/export/keys.c \
@@ -24,6 +21,5 @@ src_bulkhead_export_SOURCES = \
 	src/libexec/export/spool.c \
 	src/libexec/export/survey.c \
 	src/libexec/export/temp.c \
-	src/libexec/export/temp.h \
 	src/libexec/export/temp_heap.c
 src_bulkhead_export_LDADD = $(MESH_LIBS) $(SANDBOX_LIBS)

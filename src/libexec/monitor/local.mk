@@ -2,14 +2,10 @@
 pkglibexec_PROGRAMS += src/bulkhead-monitor
 src_bulkhead_monitor_SOURCES = \
 	src/libexec/monitor/http.c \
-	src/libexec/monitor/http.h \
 	src/libexec/monitor/main.c \
 	src/libexec/monitor/report.c \
-	src/libexec/monitor/report.h \
 	src/libexec/monitor/routes.c \
-	src/libexec/monitor/routes.h \
-	src/libexec/monitor/statsd.c \
-	src/libexec/monitor/statsd.h
+	src/libexec/monitor/statsd.c
 src_bulkhead_monitor_CPPFLAGS = $(AM_CPPFLAGS) $(MICROHTTPD_CFLAGS) \
 	-DPAGE_DIR='"$(top_srcdir)/src/libexec/monitor/page"'
 src_bulkhead_monitor_LDADD = src/metrics/libmetrics.a $(SANDBOX_LIBS) $(MICROHTTPD_LIBS)

@@ -1,16 +1,10 @@
 # relay: bulkhead-relay, which connects the clients of primary-port to the primary.
 pkglibexec_PROGRAMS += src/bulkhead-relay
 src_bulkhead_relay_SOURCES = \
-	include/bulkhead/ipc/relay.h \
 	src/libexec/relay/address.c \
-	src/libexec/relay/address.h \
 	src/libexec/relay/main.c \
 	src/libexec/relay/ports.c \
-	src/libexec/relay/ports.h \
 	src/libexec/relay/resolver.c \
-	src/libexec/relay/resolver.h \
 	src/libexec/relay/target.c \
-	src/libexec/relay/target.h \
-	src/libexec/relay/tunnel.c \
-	src/libexec/relay/tunnel.h
+	src/libexec/relay/tunnel.c
 src_bulkhead_relay_LDADD = src/net/libnet.a src/mesh/libmesh.a $(STORE_LIBS) $(SANDBOX_LIBS) $(EV_LIBS)

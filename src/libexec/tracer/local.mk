@@ -2,9 +2,7 @@
 pkglibexec_PROGRAMS += src/bulkhead-tracer
 src_bulkhead_tracer_SOURCES = \
 	src/libexec/tracer/collector.c \
-	src/libexec/tracer/collector.h \
 	src/libexec/tracer/main.c \
-	src/libexec/tracer/otlp.c \
-	src/libexec/tracer/otlp.h
+	src/libexec/tracer/otlp.c
 src_bulkhead_tracer_CPPFLAGS = $(AM_CPPFLAGS) $(CURL_CFLAGS) $(JANSSON_CFLAGS)
 src_bulkhead_tracer_LDADD = $(IPC_LIBS) $(CURL_LIBS) $(JANSSON_LIBS)

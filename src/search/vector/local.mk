@@ -6,33 +6,22 @@ VECTOR_LIBS = src/search/vector/libvector.a $(BASE_LIBS)
 VECTOR_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/src/search/vector
 src_search_vector_libvector_a_CPPFLAGS = $(VECTOR_CPPFLAGS)
 src_search_vector_libvector_a_SOURCES = \
-	include/bulkhead/search/vector/index.h \
-	include/bulkhead/search/vector/linker.h \
 	src/search/vector/column.c \
-	src/search/vector/column.h \
 	src/search/vector/documents.c \
 	src/search/vector/element.c \
-	src/search/vector/element.h \
 	src/search/vector/graph/cache.c \
 	src/search/vector/graph/edges.c \
-	src/search/vector/graph/graph.h \
 	src/search/vector/graph/sweep.c \
 	src/search/vector/graph/walk.c \
-	src/search/vector/index-local.h \
 	src/search/vector/index.c \
 	src/search/vector/kernel/avx2.c \
 	src/search/vector/kernel/avx512.c \
 	src/search/vector/kernel/kernel.c \
-	src/search/vector/kernel/kernel.h \
 	src/search/vector/kernel/neon.c \
-	src/search/vector/kernel/simd.h \
 	src/search/vector/linker.c \
 	src/search/vector/locks.c \
 	src/search/vector/measure.c \
-	src/search/vector/measure.h \
 	src/search/vector/nodes.c \
 	src/search/vector/search.c \
 	src/search/vector/space.c \
-	src/search/vector/space.h \
-	src/search/vector/workspace.c \
-	src/search/vector/workspace.h
+	src/search/vector/workspace.c

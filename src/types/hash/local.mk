@@ -1,15 +1,11 @@
-EXTRA_DIST += src/types/hash/commands.def src/types/hash/docs.def
 src_store_libstore_a_SOURCES += \
 	src/types/hash/store/defrag_hash.c \
 	src/types/hash/store/dots_hash.c \
 	src/types/hash/store/expire_fields.c \
-	src/types/hash/store/hash-local.h \
 	src/types/hash/store/hash.c \
-	src/types/hash/store/hash.h \
 	src/types/hash/store/hash_pack.c \
 	src/types/hash/store/hash_table.c \
 	src/types/hash/store/mutate_hash.c \
-	src/types/hash/store/mutate_hash.h \
 	src/types/hash/store/reader_hash.c \
 	src/types/hash/store/value_hash.c
 src_effect_libeffect_a_SOURCES += \
@@ -23,7 +19,6 @@ src_feed_libfeed_a_SOURCES += \
 src_crdt_libcrdt_a_SOURCES += \
 	src/types/hash/crdt/hash.c
 src_command_libcommand_a_SOURCES += \
-	src/types/hash/command/hash-local.h \
 	src/types/hash/command/hash.c \
 	src/types/hash/command/hash_ex.c \
 	src/types/hash/command/hash_expire.c \

@@ -1,16 +1,10 @@
-EXTRA_DIST += src/types/json/commands.def src/types/json/docs.def
 src_store_libstore_a_SOURCES += \
 	src/types/json/store/document.c \
-	src/types/json/store/document.h \
 	src/types/json/store/names.c \
 	src/types/json/store/reader_json.c \
-	src/types/json/store/reader_json.h \
 	src/types/json/store/records.c \
-	src/types/json/store/records.h \
 	src/types/json/store/rope.c \
-	src/types/json/store/rope.h \
 	src/types/json/store/text.c \
-	src/types/json/store/tree-local.h \
 	src/types/json/store/tree.c \
 	src/types/json/store/value_json.c
 src_effect_libeffect_a_SOURCES += \
@@ -22,7 +16,6 @@ src_rdb_librdb_a_SOURCES += \
 src_feed_libfeed_a_SOURCES += \
 	src/types/json/feed/feed_json.c
 src_crdt_libcrdt_a_SOURCES += \
-	src/types/json/crdt/document-local.h \
 	src/types/json/crdt/json.c \
 	src/types/json/crdt/operations.c \
 	src/types/json/crdt/order.c \
@@ -32,7 +25,6 @@ src_crdt_libcrdt_a_SOURCES += \
 	src/types/json/crdt/updates.c \
 	src/types/json/crdt/window.c
 src_command_libcommand_a_SOURCES += \
-	src/types/json/command/json-local.h \
 	src/types/json/command/json_array.c \
 	src/types/json/command/json_get.c \
 	src/types/json/command/json_inspect.c \

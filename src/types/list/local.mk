@@ -1,13 +1,8 @@
-EXTRA_DIST += src/types/list/commands.def src/types/list/docs.def
 src_store_libstore_a_SOURCES += \
 	src/types/list/store/defrag_list.c \
 	src/types/list/store/id_pack.c \
-	src/types/list/store/id_pack.h \
-	src/types/list/store/list-local.h \
 	src/types/list/store/list.c \
-	src/types/list/store/list.h \
 	src/types/list/store/mutate_list.c \
-	src/types/list/store/mutate_list.h \
 	src/types/list/store/reader_list.c \
 	src/types/list/store/value_list.c
 src_effect_libeffect_a_SOURCES += \
@@ -20,12 +15,9 @@ src_feed_libfeed_a_SOURCES += \
 	src/types/list/feed/feed_list.c
 src_crdt_libcrdt_a_SOURCES += \
 	src/types/list/crdt/list.c \
-	src/types/list/crdt/list_id.c \
-	src/types/list/crdt/list_id.h \
-	src/types/list/crdt/list_object.h
+	src/types/list/crdt/list_id.c
 src_command_libcommand_a_SOURCES += \
 	src/types/list/command/list_change.c \
-	src/types/list/command/list_common.h \
 	src/types/list/command/list_get.c \
 	src/types/list/command/list_move.c \
 	src/types/list/command/list_push.c

@@ -1,14 +1,10 @@
-EXTRA_DIST += src/types/set/commands.def src/types/set/docs.def
 src_store_libstore_a_SOURCES += \
 	src/types/set/store/defrag_set.c \
 	src/types/set/store/dots_set.c \
 	src/types/set/store/intset.c \
 	src/types/set/store/mutate_set.c \
-	src/types/set/store/mutate_set.h \
 	src/types/set/store/reader_set.c \
-	src/types/set/store/set-local.h \
 	src/types/set/store/set.c \
-	src/types/set/store/set.h \
 	src/types/set/store/set_table.c \
 	src/types/set/store/value_set.c
 src_effect_libeffect_a_SOURCES += \
@@ -24,7 +20,5 @@ src_crdt_libcrdt_a_SOURCES += \
 src_command_libcommand_a_SOURCES += \
 	src/types/set/command/set_algebra.c \
 	src/types/set/command/set_bag.c \
-	src/types/set/command/set_bag.h \
 	src/types/set/command/set_change.c \
-	src/types/set/command/set_common.h \
 	src/types/set/command/set_get.c

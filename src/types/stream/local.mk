@@ -1,17 +1,11 @@
-EXTRA_DIST += src/types/stream/commands.def src/types/stream/docs.def
 src_store_libstore_a_SOURCES += \
 	src/types/stream/store/defrag_stream.c \
 	src/types/stream/store/mutate_stream.c \
-	src/types/stream/store/mutate_stream.h \
 	src/types/stream/store/reader_stream.c \
-	src/types/stream/store/reader_stream.h \
-	src/types/stream/store/stream-local.h \
 	src/types/stream/store/stream.c \
-	src/types/stream/store/stream.h \
 	src/types/stream/store/stream_change.c \
 	src/types/stream/store/stream_group.c \
 	src/types/stream/store/stream_idmp.c \
-	src/types/stream/store/stream_idmp.h \
 	src/types/stream/store/stream_tell.c \
 	src/types/stream/store/value_stream.c \
 	src/types/stream/store/value_stream_group.c
@@ -20,7 +14,6 @@ src_effect_libeffect_a_SOURCES += \
 src_log_liblog_a_SOURCES += \
 	src/types/stream/log/piecemeal_stream.c
 src_rdb_librdb_a_SOURCES += \
-	src/types/stream/rdb/stream-local.h \
 	src/types/stream/rdb/stream.c \
 	src/types/stream/rdb/stream_extent.c \
 	src/types/stream/rdb/stream_parts.c \
@@ -28,19 +21,16 @@ src_rdb_librdb_a_SOURCES += \
 src_feed_libfeed_a_SOURCES += \
 	src/types/stream/feed/feed_stream.c
 src_crdt_libcrdt_a_SOURCES += \
-	src/types/stream/crdt/stream-local.h \
 	src/types/stream/crdt/stream.c \
 	src/types/stream/crdt/stream_entries.c \
 	src/types/stream/crdt/stream_groups.c \
 	src/types/stream/crdt/stream_heads.c \
 	src/types/stream/crdt/stream_idmp.c \
 	src/types/stream/crdt/stream_limits.c \
-	src/types/stream/crdt/stream_object.h \
 	src/types/stream/crdt/stream_records.c
 src_command_libcommand_a_SOURCES += \
 	src/types/stream/command/stream_add.c \
 	src/types/stream/command/stream_args.c \
-	src/types/stream/command/stream_args.h \
 	src/types/stream/command/stream_group.c \
 	src/types/stream/command/stream_idmp.c \
 	src/types/stream/command/stream_info.c \

@@ -1,9 +1,6 @@
-EXTRA_DIST += src/types/string/commands.def src/types/string/docs.def
 src_store_libstore_a_SOURCES += \
 	src/types/string/store/fold_cell.c \
-	src/types/string/store/fold_cell.h \
 	src/types/string/store/mutate_string.c \
-	src/types/string/store/string_room.h \
 	src/types/string/store/value_string.c
 src_effect_libeffect_a_SOURCES += \
 	src/types/string/effect/apply_string.c
@@ -15,24 +12,17 @@ src_feed_libfeed_a_SOURCES += \
 	src/types/string/feed/feed_string.c
 src_crdt_libcrdt_a_SOURCES += \
 	src/types/string/crdt/hyperloglog.c \
-	src/types/string/crdt/hyperloglog.h \
 	src/types/string/crdt/patch.c \
-	src/types/string/crdt/patch.h \
 	src/types/string/crdt/patch_merge.c \
 	src/types/string/crdt/ranges.c \
-	src/types/string/crdt/ranges.h \
 	src/types/string/crdt/string.c \
 	src/types/string/crdt/string_cell.c \
-	src/types/string/crdt/string_cell.h \
 	src/types/string/crdt/string_digest.c \
-	src/types/string/crdt/witness.c \
-	src/types/string/crdt/witness.h
+	src/types/string/crdt/witness.c
 src_command_libcommand_a_SOURCES += \
 	src/types/string/command/bitfield.c \
 	src/types/string/command/bitmap.c \
-	src/types/string/command/bitmap.h \
 	src/types/string/command/hll.c \
-	src/types/string/command/hll.h \
 	src/types/string/command/hyperloglog.c \
 	src/types/string/command/string_change.c \
 	src/types/string/command/string_compare.c \
@@ -40,5 +30,4 @@ src_command_libcommand_a_SOURCES += \
 	src/types/string/command/string_increx.c \
 	src/types/string/command/string_lcs.c \
 	src/types/string/command/string_options.c \
-	src/types/string/command/string_options.h \
 	src/types/string/command/string_set.c

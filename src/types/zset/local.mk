@@ -1,16 +1,11 @@
-EXTRA_DIST += src/types/zset/commands.def src/types/zset/docs.def
 src_store_libstore_a_SOURCES += \
 	src/types/zset/store/defrag_zset.c \
 	src/types/zset/store/dots_zset.c \
 	src/types/zset/store/mutate_zset.c \
-	src/types/zset/store/mutate_zset.h \
 	src/types/zset/store/range.c \
-	src/types/zset/store/range.h \
 	src/types/zset/store/reader_zset.c \
 	src/types/zset/store/value_zset.c \
-	src/types/zset/store/zset-local.h \
-	src/types/zset/store/zset.c \
-	src/types/zset/store/zset.h
+	src/types/zset/store/zset.c
 src_effect_libeffect_a_SOURCES += \
 	src/types/zset/effect/apply_zset.c
 src_log_liblog_a_SOURCES += \
@@ -23,18 +18,13 @@ src_crdt_libcrdt_a_SOURCES += \
 	src/types/zset/crdt/zset.c
 src_command_libcommand_a_SOURCES += \
 	src/types/zset/command/geo.c \
-	src/types/zset/command/geo_args.h \
 	src/types/zset/command/geo_math.c \
-	src/types/zset/command/geo_math.h \
 	src/types/zset/command/geo_search.c \
 	src/types/zset/command/zset_args.c \
-	src/types/zset/command/zset_args.h \
 	src/types/zset/command/zset_combine.c \
 	src/types/zset/command/zset_member.c \
 	src/types/zset/command/zset_pop.c \
 	src/types/zset/command/zset_range.c \
 	src/types/zset/command/zset_scan.c \
 	src/types/zset/command/zset_source.c \
-	src/types/zset/command/zset_source.h \
-	src/types/zset/command/zset_table.c \
-	src/types/zset/command/zset_table.h
+	src/types/zset/command/zset_table.c

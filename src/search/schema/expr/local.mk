@@ -1,8 +1,6 @@
 # The expressions of FT.CREATE's FILTER and of FT.AGGREGATE.
 src_search_schema_libschema_a_SOURCES += \
-	include/bulkhead/search/schema/expr.h \
 	src/search/schema/expr/eval.c \
-	src/search/schema/expr/expr-local.h \
 	src/search/schema/expr/math.c \
 	src/search/schema/expr/parse.c \
 	src/search/schema/expr/string.c \
