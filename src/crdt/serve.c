@@ -265,6 +265,7 @@ bool replica_serve(struct replica *r, struct slice message, enum refusal pressur
 {
 	struct wire in = wire_of(message);
 	const unsigned type = wire_u8(&in);
+	replica_review_trial(r);
 	switch (type) {
 	case WORKER_DELTAS:
 		serve_deltas(r, &in, pressure, out);

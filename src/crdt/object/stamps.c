@@ -156,10 +156,15 @@ static void review_trial(struct replica *r, bool is_confirmed)
 	retention_init(r);
 }
 
+void replica_review_trial(struct replica *r)
+{
+	if (r->trial.is_open)
+		review_trial(r, false);
+}
+
 uint64_t replica_promise_clock(struct replica *r)
 {
 	struct shard *sh = r->sh;
-	review_trial(r, false);
 	const uint64_t clock_ms = shard_steady_ms(sh);
 	tx_begin(sh);
 	tx_stamp_seen(sh, tx_stamp_at(clock_ms));

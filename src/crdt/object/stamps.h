@@ -15,7 +15,10 @@ void replica_begin_epoch(struct replica *r);
 /* Like mut_membership(), but keeps the time of an epoch on trial out of the WAL. */
 void replica_mut_membership(struct replica *r, unsigned membership);
 
-/* These three run outside a transaction. */
+/* These four run outside a transaction. */
+/* Begins an epoch on trial again if the clock has been set back. It must precede each message from
+ * gossip, because the first stamp ends the trial. */
+void replica_review_trial(struct replica *r);
 /* Returns a time that all later stamps exceed, even if the clock goes back. While the epoch is on
  * trial, that holds only up to the wall clock. */
 uint64_t replica_promise_clock(struct replica *r);
