@@ -7,7 +7,7 @@ import resource
 import pytest
 import redis
 
-from harness import await_event, is_alive
+from harness import BIN, await_event, is_alive
 
 
 def test_the_core_limit_is_not_raised(make_cluster):
@@ -74,23 +74,28 @@ def test_health_names_a_secret_that_everyone_can_read(make_cluster, tmp_path):
     await_event("a reload looks again", lambda: named() == {"included.conf"}, every=0.05)
 
 
-@pytest.mark.parametrize("is_old_file", [False, True])
-def test_a_replaced_secret_is_kept_as_a_hash(make_cluster, is_old_file):
+def test_a_replaced_secret_is_kept_as_a_hash(make_cluster):
+    check_replaced_secrets(make_cluster, BIN)
+
+
+def test_the_replaced_secrets_of_the_last_release_become_hashes(make_cluster, released):
+    check_replaced_secrets(make_cluster, released)
+
+
+def check_replaced_secrets(make_cluster, programs):
     names = "requirepass", "masterauth", "cluster-secret"
-    node = make_cluster(shards=1, config="".join(f"{name} = old-{name}\n" for name in names))
+    node = make_cluster(shards=1, programs=programs, config="".join(f"{name} = old-{name}\n" for name in names))
     node.client(password="old-requirepass").config_set(*(word for name in names for word in (name, f"new-{name}")))
     path = node.directory / "bulkhead.overrides"
-    assert "old-" not in path.read_text()
+    assert ("old-" in path.read_text()) == (programs != BIN)
     node.remember_pids()
     node.process.kill()
     node.process.wait()
     await_event("the children have exited", lambda: not any(map(is_alive, node.known_pids)))
-    for name in names if is_old_file else ():
-        hashed = f"running {name} replaced-sha256:{hashlib.sha256(f'old-{name}'.encode()).hexdigest()}"
-        assert hashed in path.read_text()
-        path.write_text(path.read_text().replace(hashed, f"base {name} old-{name}"))
+    node.programs = BIN
     node.config = node.config.replace("old-masterauth", "edited")
     node.start_again()
     assert node.client(password="new-requirepass").config_get("masterauth") == {"masterauth": "edited"}
     assert "running cluster-secret new-cluster-secret" in path.read_text()
+    assert f"replaced-sha256:{hashlib.sha256(b'old-cluster-secret').hexdigest()}" in path.read_text()
     assert "old-" not in path.read_text() and node.stop() == 0
