@@ -1,4 +1,4 @@
-#include "datadir.h"
+#include "supervisor-local.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -20,7 +20,7 @@
 #include "bulkhead/supervisor/fdstore.h"
 #include "bulkhead/supervisor/inherit.h"
 
-#include "systemd/unit.h"
+#include "systemd/systemd-local.h"
 
 enum { LOCK_MS = 2000, LOCK_LOOK_US = 5000 };
 

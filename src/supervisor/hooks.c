@@ -3,13 +3,9 @@
 #include "bulkhead/config/changes.h"
 #include "bulkhead/jobs/saves.h"
 
-#include "control/handshake.h"
-#include "control/messages.h"
-#include "lifecycle.h"
-#include "process/deaths.h"
-#include "process/handover.h"
-#include "process/launch.h"
-#include "process/restart.h"
+#include "control/control-local.h"
+#include "supervisor-local.h"
+#include "process/process-local.h"
 
 static void on_init(struct slot *slot)
 {

@@ -6,9 +6,9 @@
  * Until the node was ready once there is no data to protect and an operator is watching, so a role
  * that refuses its configuration ends the start with that exit code. Later nothing of the kind can,
  * nor in a node that has taken over an earlier one's data. Only the loss of a shard that has no WAL
- * ends a running node (process/shard_loss.h).
+ * ends a running node (process/shard_loss.c).
  */
-#include "lifecycle.h"
+#include "supervisor-local.h"
 
 #include <signal.h>
 #include <stdio.h>
@@ -33,16 +33,11 @@
 #include "bulkhead/supervisor/service.h"
 #include "bulkhead/supervisor/task.h"
 
-#include "admin/admin.h"
-#include "admin/audit_log.h"
-#include "databases.h"
-#include "process/roles.h"
-#include "process/shard_loss.h"
-#include "process/shutdown.h"
-#include "search/saved.h"
-#include "search/search.h"
-#include "shm/memory.h"
-#include "upgrade/upgrade.h"
+#include "admin/admin-local.h"
+#include "process/process-local.h"
+#include "search/search-local.h"
+#include "shm/shm-local.h"
+#include "upgrade/upgrade-local.h"
 
 /* How often and by how much a start that takes long asks systemd for patience. */
 enum { PATIENCE_EVERY_MS = 5000, PATIENCE_MS = 30000 };

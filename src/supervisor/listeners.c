@@ -3,7 +3,7 @@
  * a proxy that is gone, and a restart of a proxy closes no port. The service manager's store keeps
  * them too: a restart of the service closes no port either, connections made meanwhile wait.
  */
-#include "listeners.h"
+#include "supervisor-local.h"
 
 #include <errno.h>
 #include <netdb.h>
@@ -22,8 +22,6 @@
 #include "bulkhead/ipc/admin.h"
 #include "bulkhead/supervisor/fdstore.h"
 #include "bulkhead/supervisor/inherit.h"
-
-#include "unixsocket.h"
 
 #define TRIAL_MARK "\nunavailable " /* followed by the errno, the port and the host */
 

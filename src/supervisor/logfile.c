@@ -1,4 +1,4 @@
-#include "logfile.h"
+#include "supervisor-local.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -10,7 +10,7 @@
 #include "bulkhead/supervisor/disk.h"
 #include "bulkhead/supervisor/service.h"
 
-#include "systemd/unit.h"
+#include "systemd/systemd-local.h"
 
 void logfile_guess_format(void)
 {

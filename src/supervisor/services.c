@@ -3,8 +3,8 @@
 #include "bulkhead/ipc/relay.h"
 #include "bulkhead/ipc/spans.h"
 
-#include "process/probe.h"
-#include "tasks.h"
+#include "process/process-local.h"
+#include "supervisor-local.h"
 
 const struct service_row service_rows[SERVICES] = {
 #define SERVICE(id, name, program, link, memory, limit_ms, backoff_max_ms, calls) \

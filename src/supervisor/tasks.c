@@ -1,5 +1,5 @@
 /* The table of tasks. bulkhead/supervisor/task.h describes the columns. */
-#include "tasks.h"
+#include "supervisor-local.h"
 
 #include "bulkhead/config/changes.h"
 #include "bulkhead/config/members.h"
@@ -15,21 +15,14 @@
 #include "bulkhead/supervisor/notify.h"
 #include "bulkhead/supervisor/state_file.h"
 
-#include "admin/audit_log.h"
-#include "admin/cluster_command.h"
-#include "admin/operation_request.h"
-#include "control/handshake.h"
+#include "admin/admin-local.h"
+#include "control/control-local.h"
 #include "crossshard/publication.h"
-#include "crossshard/tickets.h"
-#include "logfile.h"
-#include "lifecycle.h"
-#include "process/crashes.h"
-#include "process/heartbeat.h"
-#include "process/roles.h"
-#include "process/shutdown.h"
-#include "search/search.h"
-#include "shm/clock.h"
-#include "upgrade/upgrade.h"
+#include "crossshard/crossshard-local.h"
+#include "process/process-local.h"
+#include "search/search-local.h"
+#include "shm/shm-local.h"
+#include "upgrade/upgrade-local.h"
 
 static void follow_cgroup(const struct node *node)
 {

@@ -1,4 +1,4 @@
-#include "unixsocket.h"
+#include "supervisor-local.h"
 
 #include <errno.h>
 #include <stdbool.h>

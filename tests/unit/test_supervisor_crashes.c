@@ -4,7 +4,7 @@
 
 #include "test_base.h"
 
-#include "../../src/supervisor/process/crashes.h"
+#include "../../src/supervisor/process/process-local.h"
 #include "bulkhead/base/mem.h"
 
 enum { FIRST_ENTRY = 0x20 };

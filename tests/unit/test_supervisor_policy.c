@@ -10,7 +10,7 @@
 
 #include "bulkhead/base/rand.h"
 
-#include "../../src/supervisor/shm/clock.h"
+#include "../../src/supervisor/shm/shm-local.h"
 #include "../../src/supervisor/process/policy.h"
 #include "../../src/supervisor/crossshard/publication.h"
 

@@ -8,7 +8,7 @@
  * so that silent connections, however many, keep no operator out. Clients are freed only in their
  * own callbacks and, idle ones, when a new one comes, so whoever answers one may go on using it.
  */
-#include "admin/admin.h"
+#include "admin/admin-local.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -2,7 +2,7 @@
  * The commands of bulkheadctl, one table. A command answers and ends at once, or leaves something
  * behind that ends it later: a restart job, a reload, the node's stop.
  */
-#include "admin/admin_commands.h"
+#include "admin/admin-local.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -21,14 +21,9 @@
 #include "bulkhead/report/report.h"
 #include "bulkhead/supervisor/notify.h"
 
-#include "admin/admin.h"
-#include "admin/member_requests.h"
-#include "admin/cluster_command.h"
-#include "process/crashes.h"
-#include "process/restart.h"
-#include "process/shutdown.h"
-#include "search/search.h"
-#include "upgrade/upgrade.h"
+#include "process/process-local.h"
+#include "search/search-local.h"
+#include "upgrade/upgrade-local.h"
 
 enum { WORDS_MAX = 8 };
 

@@ -7,7 +7,7 @@
  * Invariant: every event is in the file, waits for it, or is counted as omitted. Failed logins and
  * denials get only half of the memory, so they displace no change.
  */
-#include "admin/audit_log.h"
+#include "admin/admin-local.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,4 +1,4 @@
-#include "admin/cluster_command.h"
+#include "admin/admin-local.h"
 
 #include <string.h>
 #include <sysexits.h>

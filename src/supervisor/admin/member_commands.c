@@ -1,7 +1,7 @@
 /* A peer can send any of these requests, and so can a compromised gossip process. Each therefore
  * checks for itself what bulkheadctl has checked, and none may lead to more than the data, which a
  * peer can destroy anyway: not to files, other hosts or credentials. */
-#include "admin/member_commands.h"
+#include "admin/admin-local.h"
 
 #include <sysexits.h>
 
@@ -13,8 +13,8 @@
 #include "bulkhead/jobs/operations.h"
 #include "bulkhead/report/report.h"
 
-#include "process/crashes.h"
-#include "upgrade/upgrade.h"
+#include "process/process-local.h"
+#include "upgrade/upgrade-local.h"
 
 enum { RESERVATION_MS = 10000 };
 

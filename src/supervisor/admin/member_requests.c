@@ -1,6 +1,6 @@
 /* Only an admin client makes this node send a request, and a peer's request reaches nothing but
  * member_commands.h. Nothing is repeated here: bulkheadctl asks again when an answer is overdue. */
-#include "admin/member_requests.h"
+#include "admin/admin-local.h"
 
 #include <sysexits.h>
 
@@ -9,8 +9,6 @@
 #include "bulkhead/crdt/channel.h"
 #include "bulkhead/ipc/admin.h"
 #include "bulkhead/report/report.h"
-
-#include "admin/member_commands.h"
 
 enum { REQUEST = '?' }; /* in the place of an enum admin_answer */
 

@@ -7,7 +7,7 @@
  * Invariant: `run` is called in the same turn of the event loop in which the checks have passed and
  * the table has found no conflict. So the checks are repeated after a wait.
  */
-#include "admin/operation_request.h"
+#include "admin/admin-local.h"
 
 #include <stdio.h>
 #include <sysexits.h>
@@ -16,8 +16,6 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/jobs/operations.h"
-
-#include "admin/admin.h"
 
 void operation_refuse(struct admin_client *client, int code, const char *why, const char *details)
 {

@@ -7,7 +7,7 @@
  * What a waiting proxy would have been told meanwhile it is told when it goes, so the moment in
  * which a process gets its segments and the moment of GO are the same one: is_granted.
  */
-#include "control/handshake.h"
+#include "control/control-local.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -22,15 +22,10 @@
 #include "bulkhead/jobs/cluster.h"
 #include "bulkhead/jobs/wal.h"
 
-#include "crossshard/proxydeath.h"
-#include "process/crashes.h"
-#include "process/handover.h"
-#include "process/restart.h"
-#include "process/roles.h"
-#include "process/shard_loss.h"
-#include "search/search.h"
-#include "shm/memory.h"
-#include "shm/segments.h"
+#include "crossshard/crossshard-local.h"
+#include "process/process-local.h"
+#include "search/search-local.h"
+#include "shm/shm-local.h"
 
 /* Returns false, with the cause in `why`, if the process would misread the others' requests. */
 static bool knows_commands(const struct slot *slot, const struct control_message *msg, char *why,

@@ -3,7 +3,7 @@
  * anything else is a violation and ends the process. The lengths were checked by control_recv(),
  * but a handler still asks control_payload(), so that no handler depends on another file's table.
  */
-#include "control/messages.h"
+#include "control/control-local.h"
 
 #include <unistd.h>
 
@@ -22,19 +22,12 @@
 #include "bulkhead/report/report.h"
 #include "bulkhead/supervisor/colocation.h"
 
-#include "admin/audit_log.h"
-#include "admin/member_requests.h"
-#include "admin/cluster_command.h"
-#include "control/handshake.h"
-#include "crossshard/proxydeath.h"
-#include "process/crashes.h"
-#include "process/handover.h"
-#include "process/roles.h"
-#include "process/shutdown.h"
-#include "search/saved.h"
-#include "search/search.h"
-#include "shm/segments.h"
-#include "upgrade/upgrade.h"
+#include "admin/admin-local.h"
+#include "crossshard/crossshard-local.h"
+#include "process/process-local.h"
+#include "search/search-local.h"
+#include "shm/shm-local.h"
+#include "upgrade/upgrade-local.h"
 
 typedef void (*message_fn)(struct slot *slot, const struct control_message *msg);
 

@@ -1,6 +1,6 @@
 /* Operations over several shards whose home died: the supervisor decides for it, because a home
  * that is held has no successor who could. */
-#include "crossshard/fencedeath.h"
+#include "crossshard/crossshard-local.h"
 
 #include <sysexits.h>
 
@@ -10,7 +10,7 @@
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/ipc/shardpage.h"
 
-#include "process/roles.h"
+#include "process/process-local.h"
 
 void fencedeath_settle(struct slot *worker)
 {

@@ -11,7 +11,7 @@
  * does not use them all up, a ring to which the shard never attached counts as drained: it holds no
  * cross-shard transaction, and none of its requests was answered (ADR 40).
  */
-#include "crossshard/proxydeath.h"
+#include "crossshard/crossshard-local.h"
 
 #include <unistd.h>
 
@@ -20,9 +20,8 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/link.h"
 
-#include "crossshard/tickets.h"
-#include "process/roles.h"
-#include "shm/segments.h"
+#include "process/process-local.h"
+#include "shm/shm-local.h"
 
 static uint64_t all_shards(const struct supervisor *sup)
 {

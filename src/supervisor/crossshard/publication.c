@@ -21,8 +21,7 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/supervisor/proc.h"
 
-#include "process/roles.h"
-#include "supervisor.h"
+#include "process/process-local.h"
 
 bool publication_is_halted(char state)
 {

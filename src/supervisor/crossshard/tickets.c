@@ -8,7 +8,7 @@
  * A dead liar's page gets the old limit as its ticket, after the limit has been raised: no honest
  * ticket is larger, so those that it had taken itself before it lied are not taken again.
  */
-#include "crossshard/tickets.h"
+#include "crossshard/crossshard-local.h"
 
 #include <stdatomic.h>
 #include <sysexits.h>
@@ -17,7 +17,7 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/region.h"
 
-#include "process/roles.h"
+#include "process/process-local.h"
 
 static uint64_t limit_of(const struct supervisor *sup)
 {

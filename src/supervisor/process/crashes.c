@@ -14,7 +14,7 @@
  * ever write the segment, but maybe one of another build: what it says is looked at once, by
  * crashes_open().
  */
-#include "process/crashes.h"
+#include "process/process-local.h"
 
 #include <inttypes.h>
 #include <signal.h>

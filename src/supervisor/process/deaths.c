@@ -6,7 +6,7 @@
  * perhaps damaged by the very fault it describes, so it is copied, bounded and printed escaped, and
  * nothing in it can do more harm than a wrong log line and a choice between warm and cold.
  */
-#include "process/deaths.h"
+#include "process/process-local.h"
 
 #include <inttypes.h>
 #include <signal.h>
@@ -27,14 +27,8 @@
 #include "bulkhead/jobs/wal.h"
 #include "bulkhead/supervisor/cgroup.h"
 
-#include "crossshard/fencedeath.h"
-#include "crossshard/proxydeath.h"
-#include "process/crashes.h"
-#include "process/handover.h"
-#include "process/restart.h"
-#include "process/roles.h"
-#include "process/spawn.h"
-#include "search/search.h"
+#include "crossshard/crossshard-local.h"
+#include "search/search-local.h"
 
 /* What is known about one death. */
 struct death {

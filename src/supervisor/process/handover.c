@@ -7,7 +7,7 @@
  *
  * Any other end of the old proxy is an ordinary death, which closes its connections.
  */
-#include "process/handover.h"
+#include "process/process-local.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -29,10 +29,8 @@
 #include "bulkhead/supervisor/fdstore.h"
 #include "bulkhead/supervisor/inherit.h"
 
-#include "admin/admin.h"
-#include "crossshard/proxydeath.h"
-#include "crossshard/tickets.h"
-#include "process/roles.h"
+#include "admin/admin-local.h"
+#include "crossshard/crossshard-local.h"
 
 /* Descriptors that the supervisor needs for itself. */
 enum { FDS_RESERVED = 128, FDS_PER_SLOT = 24, NAME_BYTES = 32 };

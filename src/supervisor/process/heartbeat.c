@@ -10,15 +10,13 @@
  * writes hold up the other shards, so it is replaced after worker-frozen-ms. One that is busy or
  * waits for a CPU is never in that state, and gets the much longer worker-stall-ms.
  */
-#include "process/heartbeat.h"
+#include "process/process-local.h"
 
 #include <stdio.h>
 
 #include "bulkhead/base/log.h"
 #include "bulkhead/net/ticker.h"
 #include "bulkhead/supervisor/proc.h"
-
-#include "process/roles.h"
 
 /* Closing the control socket without exiting: the role cannot be told anything any more. */
 static void check_channel(struct slot *slot, uint32_t elapsed_ms)

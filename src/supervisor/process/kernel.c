@@ -1,6 +1,6 @@
 /* Each call is tried, because the version says little: distributions backport calls, and container
  * runtimes filter or emulate them. */
-#include "process/kernel.h"
+#include "process/process-local.h"
 
 #include <errno.h>
 #include <fcntl.h>

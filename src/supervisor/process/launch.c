@@ -12,7 +12,7 @@
  * lifeline (nodepage.h) for a supervisor that takes over its memory, and one that does not waits a
  * while for the ports (listeners.c).
  */
-#include "process/launch.h"
+#include "process/process-local.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -36,11 +36,8 @@
 #include "bulkhead/config/changes.h"
 #include "bulkhead/ipc/procfd.h"
 
-#include "crossshard/proxydeath.h"
-#include "process/deaths.h"
-#include "process/handover.h"
-#include "process/spawn.h"
-#include "shm/memory.h"
+#include "crossshard/crossshard-local.h"
+#include "shm/shm-local.h"
 
 static void set_limits(const struct slot *slot)
 {

@@ -1,4 +1,4 @@
-#include "process/probe.h"
+#include "process/process-local.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -9,8 +9,6 @@
 #include "bulkhead/command/numbers.h"
 #include "bulkhead/ipc/version.h"
 #include "bulkhead/store/arena.h"
-
-#include "process/spawn.h"
 
 enum { OUTPUT_MAX = 32768, ERROR_MAX = PROGRAM_PATH_MAX + 512 };
 

@@ -10,7 +10,7 @@
  * Invariant: an open program is replaced only by programs_adopt(), after an operator's restart has
  * brought up a process of the new one (restart.c). An upgrade closes all of them with its exec.
  */
-#include "process/programs.h"
+#include "process/process-local.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -7,7 +7,7 @@
  * A newly installed program is used by the restarted slot alone, until its process is ready. Then
  * it becomes the node's program for that role. If the slot fails, it returns to the node's program.
  */
-#include "process/restart.h"
+#include "process/process-local.h"
 
 #include <stdio.h>
 #include <sysexits.h>
@@ -18,13 +18,8 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/jobs/cluster.h"
 
-#include "admin/admin.h"
-#include "process/handover.h"
-#include "process/probe.h"
-#include "process/roles.h"
-#include "process/spawn.h"
-#include "search/saved.h"
-#include "search/search.h"
+#include "admin/admin-local.h"
+#include "search/search-local.h"
 
 #define REPLACED "its program cannot be opened or has just been replaced; try again"
 

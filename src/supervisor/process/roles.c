@@ -3,7 +3,7 @@
  * this file carries it out and tells those who wait for the outcome: proxies (SHARD_STATE),
  * operators (restart.c), the shutdown, the banner.
  */
-#include "process/roles.h"
+#include "process/process-local.h"
 
 #include <signal.h>
 #include <stdio.h>
@@ -15,8 +15,6 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/shardpage.h"
-
-#include "process/spawn.h"
 
 enum { GOSSIP_STOP_MS = 3 * GOSSIP_DRAIN_MS }; /* STOP to SIGKILL */
 

@@ -26,7 +26,7 @@
 #include "bulkhead/supervisor/cgroup.h"
 #include "bulkhead/supervisor/notify.h"
 
-#include "process/spawn.h"
+#include "process/process-local.h"
 
 enum {
 	SERVICE_KILL_MS = 2000,

@@ -1,4 +1,4 @@
-#include "process/shard_loss.h"
+#include "process/process-local.h"
 
 #include <sysexits.h>
 

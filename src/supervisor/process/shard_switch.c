@@ -2,14 +2,11 @@
 #include "bulkhead/base/colocate.h"
 #include "bulkhead/config/changes.h"
 
-#include "control/handshake.h"
-#include "lifecycle.h"
-#include "process/launch.h"
-#include "process/roles.h"
-#include "process/shutdown.h"
-#include "search/saved.h"
-#include "search/search.h"
-#include "shm/segments.h"
+#include "control/control-local.h"
+#include "supervisor-local.h"
+#include "process/process-local.h"
+#include "search/search-local.h"
+#include "shm/shm-local.h"
 
 static bool prepare(const struct node *node, uint32_t shards)
 {

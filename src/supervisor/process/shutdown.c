@@ -12,7 +12,7 @@
  * A node without a WAL also saves in that state. If the save fails, or a WAL cannot be written, the
  * stop would drop acknowledged writes. It is then refused, as in Redis, and the node goes on.
  */
-#include "process/shutdown.h"
+#include "process/process-local.h"
 
 #include <sysexits.h>
 
@@ -26,8 +26,8 @@
 #include "bulkhead/mesh/page.h"
 #include "bulkhead/supervisor/notify.h"
 
-#include "admin/admin.h"
-#include "upgrade/upgrade.h"
+#include "admin/admin-local.h"
+#include "upgrade/upgrade-local.h"
 
 #define STOP_ADVICE \
 	"Fix the cause in the server log and stop again, or send SHUTDOWN NOSAVE to stop without " \

@@ -1,5 +1,5 @@
 /* Forks and executes the services. launch.c does that for roles. */
-#include "process/spawn.h"
+#include "process/process-local.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -2,7 +2,7 @@
  * stays behind however the node ends, and an image that crashes one process crashes no other.
  *
  * The file has the indexed fields. It is therefore on the disk only if the data is there too. */
-#include "search/saved.h"
+#include "search/search-local.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,7 +1,7 @@
 /* The shardpages say how many indexes there are. So it makes no difference whether a definition has
  * come from a client, a peer, an import or the WAL.
  */
-#include "search/search.h"
+#include "search/search-local.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -16,9 +16,8 @@
 #include "bulkhead/ipc/shardpage.h"
 #include "bulkhead/supervisor/disk.h"
 
-#include "admin/admin.h"
-#include "process/roles.h"
-#include "search/saved.h"
+#include "admin/admin-local.h"
+#include "process/process-local.h"
 
 #define CACHE_FILE "search.cache"
 

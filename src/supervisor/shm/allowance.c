@@ -10,7 +10,7 @@
  *
  * Invariant: the result depends neither on free pages nor on gaps that are going to be closed. So
  * it stays the same while they are being returned, however long that takes. */
-#include "shm/allowance.h"
+#include "shm/shm-local.h"
 
 #include <sys/param.h>
 

@@ -2,7 +2,7 @@
  * The start of a run in the clock page (ipc/clockpage.h), and the log line about a step of the
  * system clock. Every process reads that clock itself (ADR 64).
  */
-#include "shm/clock.h"
+#include "shm/shm-local.h"
 
 #include <stdlib.h>
 

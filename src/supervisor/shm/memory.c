@@ -12,7 +12,7 @@
  * Readers decide what follows from the figures (worker/memory/budget.c, proxy/budget.c). Here they
  * are only logged.
  */
-#include "shm/memory.h"
+#include "shm/shm-local.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -34,11 +34,6 @@
 #include "bulkhead/supervisor/cgroup.h"
 #include "bulkhead/supervisor/proc.h"
 #include "bulkhead/supervisor/service.h"
-
-#include "shm/allowance.h"
-#include "shm/segments.h"
-#include "shm/sync_loan.h"
-#include "shm/transient.h"
 
 #define PROC_FILE_MAX 8192
 #define STAT_BLOCK_BYTES 512 /* whatever st_blksize says */

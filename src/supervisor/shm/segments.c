@@ -8,7 +8,7 @@
  * worker never meets a page without a magic number. All other segments are laid out by their first
  * writer.
  */
-#include "shm/segments.h"
+#include "shm/shm-local.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -28,7 +28,7 @@
 #include "bulkhead/mesh/page.h"
 #include "bulkhead/supervisor/fdstore.h"
 
-#include "process/crashes.h"
+#include "process/process-local.h"
 
 enum { NAME_BYTES = SEGMENT_NAME_BYTES };
 #define MEMFD_PREFIX "bulkhead-"

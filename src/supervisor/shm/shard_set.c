@@ -13,7 +13,7 @@
 #include "bulkhead/ipc/shardpage.h"
 #include "bulkhead/supervisor/fdstore.h"
 
-#include "shm/segments.h"
+#include "shm/shm-local.h"
 
 enum kind { ARENA, PAGE, REPLIES, CRASHPAGE, KINDS };
 enum { EMPTY_STEP_BYTES = 32 << 20 };

@@ -3,13 +3,10 @@
  *
  * The loan is the growth of the heaps of gossip and the workers since before the state sync.
  */
-#include "shm/sync_loan.h"
+#include "shm/shm-local.h"
 
 #include "bulkhead/mesh/page.h"
 #include "bulkhead/store/gate.h"
-
-#include "shm/segments.h"
-#include "shm/transient.h"
 
 /* Measurements after a state sync, until the processes have returned its buffers. */
 enum { REPAYMENT_SAMPLES = 20 };

@@ -1,4 +1,4 @@
-#include "shm/transient.h"
+#include "shm/shm-local.h"
 
 uint64_t transient_add(struct transient *t, uint64_t bytes, bool is_full)
 {

@@ -1,4 +1,4 @@
-#include "systemd/hold.h"
+#include "systemd/systemd-local.h"
 
 #include <sysexits.h>
 #include <unistd.h>

@@ -1,4 +1,4 @@
-#include "systemd/unit.h"
+#include "systemd/systemd-local.h"
 
 #include <errno.h>
 #include <fcntl.h>

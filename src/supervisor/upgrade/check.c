@@ -1,4 +1,4 @@
-#include "upgrade/check.h"
+#include "upgrade/upgrade-local.h"
 
 #include <errno.h>
 #include <libgen.h>
@@ -20,9 +20,8 @@
 #include "bulkhead/store/arena.h"
 #include "bulkhead/supervisor/superseded.h"
 
-#include "listeners.h"
-#include "process/probe.h"
-#include "process/spawn.h"
+#include "supervisor-local.h"
+#include "process/process-local.h"
 
 #define KEEPS_RULE "keeps colocate\n" /* release 0.4.0 requires it in the report */
 

@@ -9,7 +9,7 @@
  * `cluster restart` takes the same steps, but stops as a shutdown does, with a handover. So do a
  * restore and a change of the placement rule, whose successors start from the files.
  */
-#include "upgrade/upgrade.h"
+#include "upgrade/upgrade-local.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -53,16 +53,10 @@
 #include "bulkhead/supervisor/inherit.h"
 #include "bulkhead/supervisor/notify.h"
 
-#include "admin/admin.h"
-#include "admin/audit_log.h"
-#include "listeners.h"
+#include "admin/admin-local.h"
+#include "supervisor-local.h"
 #include "process/early_exit.h"
-#include "process/handover.h"
-#include "process/probe.h"
-#include "process/roles.h"
-#include "process/shutdown.h"
-#include "process/spawn.h"
-#include "upgrade/check.h"
+#include "process/process-local.h"
 
 #define OPERATOR_NAME "operator"
 #define STALLED "a disk does not respond"
