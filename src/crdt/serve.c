@@ -169,8 +169,7 @@ static bool serve_copy(struct replica *r, unsigned type, struct wire *in, enum r
 		receiver_serve_source(r, in);
 	else if (type == WORKER_VACATE)
 		replacement_serve_vacate(r, in);
-	else if (type == WORKER_COPY_ASK || type == WORKER_COPY_PUT || type == WORKER_COPY_STEP ||
-		 type == WORKER_COPY_REPLACE)
+	else if (type == WORKER_COPY_ASK || type == WORKER_COPY_PUT || type == WORKER_COPY_STEP)
 		receiver_serve(r, type, in, pressure, out);
 	else if (type == WORKER_DIFF_QUERY)
 		answer_serve(r, in, out);

@@ -127,11 +127,8 @@ enum worker_message {
 	 * it may hold as 4 u64. */
 	WORKER_MEMBERS,
 
-	/* Like WORKER_COPY_STEP, for an audit. Adopts a copy that is ready and has no write that
-	 * the partition lacks, so the vector stays. Discards any other, with a refusal. */
-	WORKER_COPY_REPLACE,
 	/* Strong mode, to the worker; no fields. The page's `commit` or lease has changed. */
-	WORKER_COMMITTED,
+	WORKER_COMMITTED = WORKER_MEMBERS + 2,
 	/* Strong mode: a byte 0, then all libraries in a form private to src/crdt. Shard 0's
 	 * worker sends it ahead of a WORKER_CUT, at first and when they have changed. As an item
 	 * of a round, it replaces the shard's libraries. */

@@ -368,18 +368,6 @@ enum refusal receiver_merge_state(struct replica *r, struct slice state)
 	return refusal;
 }
 
-/* An audit's copy gets the partition's later writes, in every mode. */
-static enum refusal repair(struct replica *r, struct receiver *c)
-{
-	if (c == NULL || c->stage != COPY_READY ||
-	    !vector_includes(replicated_vector(r->sh, c->partition), &c->theirs))
-		return REFUSAL_GAP;
-	if (replaces(r))
-		rebase_init(r, &c->rebase, c->partition, &c->theirs);
-	enum refusal refusal = rebase_finish(r, &c->rebase);
-	return refusal == REFUSAL_NONE ? replica_transact(r, adopt, c) : refusal;
-}
-
 /* ---- requests ---- */
 
 /* A copy beside the partition's own data must not keep the memory that clients lack. */
@@ -452,13 +440,6 @@ void receiver_serve(struct replica *r, enum worker_message type, struct wire *in
 		refusal = put(r, &piece);
 	else if (refusal == REFUSAL_NONE && type == WORKER_COPY_STEP)
 		refusal = step(r, r->receivers[piece.partition]);
-	else if (refusal == REFUSAL_NONE && type == WORKER_COPY_REPLACE)
-		refusal = repair(r, r->receivers[piece.partition]);
-	if (type == WORKER_COPY_REPLACE) {
-		(void)discard(r, piece.partition);
-		put_status(r, &piece, refusal, false, 0, out);
-		return;
-	}
 	const struct receiver *c = r->receivers[piece.partition];
 	bool is_asked = type == WORKER_COPY_ASK;
 	const uint64_t crowded = crowded_bytes(r, piece.partition, is_asked, refusal);

@@ -414,20 +414,16 @@ struct repair {
 		REPAIR_AWAITS_ANSWER,
 		REPAIR_ASKS_SOURCE,
 		REPAIR_SAVES,
-		REPAIR_SAVES_ALL,     /* instead of a copy: unawaited_must_save() */
-		REPAIR_AWAITS_WRITES, /* those of a replacement, in `goal` */
-		REPAIR_REPLACES,
+		REPAIR_SAVES_ALL,    /* instead of a copy: unawaited_must_save() */
 		REPAIR_AWAITS_PARTS, /* before `reference` is adopted */
 	} copy;
 	struct buf reference;
-	uint64_t since_us;   /* of either wait */
-	bool is_replacement; /* the attempt is for an audit, not for missing writes */
-	bool has_replaced;   /* the last such attempt has succeeded */
-	bool has_compared;   /* in this attempt, which then needs a copy */
-	bool has_outgrown;   /* a copy has not fitted, and the spool is still to be tried */
-	unsigned gaps;       /* comparisons that had to start over */
-	unsigned stalls;     /* those that were given up because the source's worker had stalled */
-	unsigned copy_node;  /* whose pieces came last; it can continue */
+	uint64_t since_us;  /* of REPAIR_AWAITS_PARTS */
+	bool has_compared;  /* in this attempt, which then needs a copy */
+	bool has_outgrown;  /* a copy has not fitted, and the spool is still to be tried */
+	unsigned gaps;      /* comparisons that had to start over */
+	unsigned stalls;    /* those that were given up because the source's worker had stalled */
+	unsigned copy_node; /* whose pieces came last; it can continue */
 };
 
 struct mesh_partition {

@@ -33,7 +33,6 @@ enum {
 	UNANSWERED_MAX = 2,
 	GAPS_MAX = 8, /* in a row, before a copy is tried that seems not to fit */
 	QUEUED_BYTES_MAX = 64 << 20,
-	WRITES_WAIT_US = 5 * 1000 * 1000,
 };
 
 static void queue_request(struct mesh *m, enum worker_message type, unsigned p)
@@ -142,7 +141,7 @@ static void send_offset(struct repair *r, unsigned p, bool needs_copy, uint64_t 
 	wire_put_u64(out, id);
 	wire_put_varint(out, offset);
 	if (is_first)
-		wire_put_u8(out, needs_copy || r->is_replacement);
+		wire_put_u8(out, needs_copy);
 	wire_end_section(out, begin);
 	partset_add(&r->source->transfer.asked, p);
 	partset_add(&r->source->transfer.copying, p);
@@ -173,29 +172,6 @@ static bool adopt(struct mesh *m, unsigned p, struct slice reference)
 	return true;
 }
 
-/* The worker discards a copy that is not fit to replace the partition. */
-static void end_replacement(struct mesh *m, unsigned p)
-{
-	struct repair *r = &m->partition[p].repair;
-	end_request(r->source, p, true);
-	r->attempt = ++m->copy_attempts;
-	r->copy = REPAIR_REPLACES;
-	queue_request(m, WORKER_COPY_REPLACE, p);
-}
-
-/* A replacement is adopted once the source's writes have also arrived in the usual way. So it
- * changes no vector, and needs no round in causal mode. */
-static void await_writes(struct mesh *m, unsigned p, struct wire *state)
-{
-	struct repair *r = &m->partition[p].repair;
-	struct vector v;
-	(void)wire_u8(state);
-	if (wire_vector(state, &v))
-		stored_set(&r->goal, &v);
-	r->copy = REPAIR_AWAITS_WRITES;
-	r->since_us = m->now.mono_us;
-}
-
 /* ---- comparisons ---- */
 
 /* The answers of release 0.4.0 can leave removed elements in place. Such a source sends its copy
@@ -208,9 +184,8 @@ static bool has_complete_answers(const struct repair *r)
 static bool can_compare(const struct mesh *m, unsigned p, bool may_spool)
 {
 	const struct repair *r = &m->partition[p].repair;
-	return r->copy == REPAIR_ASKS_WORKER && !r->has_compared && !r->is_replacement &&
-	       m->consensus == NULL && m->partition[p].channel->has_reported &&
-	       (has_complete_answers(r) || may_spool);
+	return r->copy == REPAIR_ASKS_WORKER && !r->has_compared && m->consensus == NULL &&
+	       m->partition[p].channel->has_reported && (has_complete_answers(r) || may_spool);
 }
 
 static void retry_soon(struct mesh *m, unsigned p)
@@ -400,7 +375,7 @@ void copy_on_status(struct mesh *m, struct worker_channel *channel, struct wire 
 	const bool is_short =
 		refusal == REFUSAL_MEMORY ||
 		(refusal == REFUSAL_NONE && stage == COPY_RECEIVING && crowded_bytes > 0);
-	if (is_short && !r->is_replacement && room_request(m, p))
+	if (is_short && room_request(m, p))
 		return;
 	bool is_crowded =
 		stage == COPY_RECEIVING && crowded_bytes > m->node_memory / COPY_LARGE_SHARE;
@@ -415,11 +390,6 @@ void copy_on_status(struct mesh *m, struct worker_channel *channel, struct wire 
 	if ((refusal == REFUSAL_NONE || refusal == REFUSAL_MEMORY) && offset == 0 && compares &&
 	    can_compare(m, p, may_spool)) {
 		begin_comparison(m, p, may_spool);
-	} else if (r->copy == REPAIR_REPLACES) {
-		r->has_replaced = refusal == REFUSAL_NONE;
-		repair_cancel(m, p);
-	} else if (r->is_replacement && (refusal != REFUSAL_NONE || is_crowded)) {
-		end_replacement(m, p);
 	} else if (refusal == REFUSAL_GAP) {
 		repair_cancel(m, p);
 	} else if (refusal == REFUSAL_MEMORY && can_turn_to_spool(m, p)) {
@@ -437,8 +407,6 @@ void copy_on_status(struct mesh *m, struct worker_channel *channel, struct wire 
 		end_request(r->source, p, true);
 		if (stage == COPY_MERGING)
 			queue_request(m, WORKER_COPY_STEP, p);
-		else if (r->is_replacement)
-			await_writes(m, p, &rest);
 		else
 			(void)wire_require(in, adopt(m, p, wire_take(&rest, rest.left)));
 	}
@@ -504,10 +472,6 @@ void copy_step(struct mesh *m)
 	(void)spill_set_automatic(may_have_late_answer(m) || has_comparison(m));
 	PARTSET_EACH (p, &m->repairing) {
 		const struct repair *r = &m->partition[p].repair;
-		if (r->is_replacement && r->copy == REPAIR_AWAITS_WRITES &&
-		    (stored_includes(&m->partition[p].applied, &r->goal) ||
-		     elapsed_us(m, r->since_us) > WRITES_WAIT_US))
-			end_replacement(m, p);
 		if (r->attempt != 0 && r->copy == REPAIR_AWAITS_PARTS)
 			adopt_if_permitted(m, p);
 	}

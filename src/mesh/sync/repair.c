@@ -45,7 +45,6 @@ static void finish(struct mesh *m, unsigned p)
 	m->partition[p].repair.stage = REPAIR_NONE;
 	m->partition[p].repair.source = NULL;
 	m->partition[p].repair.attempt = 0;
-	m->partition[p].repair.is_replacement = false;
 	partset_remove(&m->repairing, p);
 }
 
@@ -343,23 +342,6 @@ static void start(struct mesh *m, unsigned p, unsigned *states)
 		partset_add(&l->repair.catching_up, p);
 	stored_set(&r->goal, causal_goal(m, l, p));
 	partset_add(&m->repairing, p);
-}
-
-bool repair_replace(struct mesh *m, unsigned p, struct peer_link *l)
-{
-	struct repair *r = &m->partition[p].repair;
-	if (r->stage != REPAIR_NONE || !partset_has(&m->ownership.wants, p) ||
-	    !takes_writes_from(m, l))
-		return false;
-	copy_begin(m, p);
-	r->stage = REPAIR_STATE;
-	r->source = l;
-	r->is_replacement = true;
-	r->has_replaced = false;
-	stored_free(&r->goal);
-	partset_add(&m->repairing, p);
-	wake_in(m, 0);
-	return true;
 }
 
 /* A pause also lapses if no peer offers the refused writes any more. With a gate it lapses anyway,

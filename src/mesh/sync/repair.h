@@ -17,9 +17,6 @@ bool repair_merge_state(struct mesh *m, struct peer_link *l, struct buf *state);
  * NULL for one that has been judged. */
 void repair_feed_state(struct mesh *m, struct peer_link *l, const struct vector *v,
 		       struct buf *state);
-/* Begins to replace the partition with the peer's copy, even if it lacks no write. Returns false
- * if it cannot now. It has ended when `is_replacement` is false again. */
-bool repair_replace(struct mesh *m, unsigned p, struct peer_link *l);
 /* Gives up the partition's current attempt, if any; another follows if it still lags. */
 void repair_cancel(struct mesh *m, unsigned p);
 /* The partition cannot apply its next delta, so it needs a state. */
