@@ -94,8 +94,8 @@ static void serve_poll(struct replica *r, struct wire *in, struct buf *out)
 {
 	struct shard *sh = r->sh;
 	const uint64_t clock_ms = replica_promise_clock(r);
-	r->unsent = in->left > 0 ? wire_u64(in) : UINT64_MAX; /* an older gossip sends neither */
-	r->poll_flags = in->left > 0 ? wire_u8(in) : 0;
+	r->unsent = wire_u64(in);
+	r->poll_flags = wire_u8(in);
 	assembly_sweep(r);
 	backlog_publish(sh);
 	unfinished_report(r, out);
@@ -112,10 +112,8 @@ static void serve_watermarks(struct replica *r, struct wire *in)
 {
 	retention_on_watermarks(r, in);
 	replica_hear_clock(r, wire_u64(in));
-	if (in->left > 0) { /* an older gossip sends neither */
-		replica_hear_lost_stamp(r, wire_u64(in));
-		r->incarnation = wire_u64(in);
-	}
+	replica_hear_lost_stamp(r, wire_u64(in));
+	r->incarnation = wire_u64(in);
 	retention_update(r);
 }
 

@@ -200,6 +200,8 @@ void net_settle(struct net *n)
 	wire_put_u8(&horizon, true);
 	wire_put_u64(&horizon, n->now_ms);
 	wire_put_u64(&horizon, n->now_ms);
+	wire_put_u64(&horizon, 0); /* no write was lost */
+	wire_put_u64(&horizon, 0); /* no earlier data directory */
 	for (unsigned i = 0; i < n->count; i++) {
 		struct replica *replica = wake(n, i)->replica;
 		BH_ASSERT(replica_serve(replica, slice_of_buf(&horizon), REFUSAL_NONE, &out));

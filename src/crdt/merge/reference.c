@@ -116,9 +116,8 @@ static void record_member(struct effect_sink *sink, const struct effect *e)
 static bool should_list_members(const struct replica *r, unsigned partition, uint64_t bytes)
 {
 	enum { COPIES = 4 }; /* a receiver's: the delta, its undo, and the WAL frame twice */
-	const bool is_likely_taken = (r->poll_flags & POLL_TAKES_REFERENCES) &&
-				     (r->poll_flags & POLL_HAS_ONE_WRITER) &&
-				     !r->is_unfinished[partition];
+	const bool is_likely_taken =
+		(r->poll_flags & POLL_HAS_ONE_WRITER) && !r->is_unfinished[partition];
 	return bytes <= (is_likely_taken ? r->config.backlog_bytes / 2 : DELTA_BYTES_MAX) &&
 	       memory_allows_heap(r->sh, COPIES * bytes);
 }
