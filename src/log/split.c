@@ -86,14 +86,6 @@ struct split *split_create(unsigned sources, unsigned targets, const char *sourc
 	return s;
 }
 
-void split_destroy(struct split *s)
-{
-	for (unsigned i = 0; i < s->targets; i++)
-		buf_free(&s->target[i].records);
-	buf_free(&s->moving);
-	mem_free(s);
-}
-
 /* The caller appends the note's bytes. */
 static void put_note(struct split_target *t, enum note_kind kind, size_t bytes)
 {

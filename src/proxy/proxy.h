@@ -221,7 +221,6 @@ enum client_flag {
 	CLIENT_DIRTY = 1u << 8,    /* on the list of clients to write to */
 	CLIENT_BARRIER = 1u << 10, /* its next command waits for the replies before it */
 	CLIENT_AUTHENTICATED = 1u << 11,
-	CLIENT_IS_ADMITTED = 1u << 14,
 	CLIENT_HOLDS_OUTPUT = 1u << 15, /* more replies are about to come: write them together */
 	/* A command of its that may have to be sent again is under way: the next one waits. */
 	CLIENT_FENCED = 1u << 16,
@@ -467,7 +466,6 @@ struct proxy {
 	bool may_redirect; /* a member of a cluster, in cluster mode */
 	bool has_primary;  /* the cluster has `writers = primary` */
 	bool is_going, is_stopping, is_orphan;
-	uint64_t stop_deadline_ms;
 	uint64_t turns;      /* of the loop */
 	uint64_t turn_bytes; /* see proxy_worked() */
 	struct buf scratch;

@@ -92,12 +92,6 @@ void rdb_put_field_double(struct buf *out, double v)
 	rdb_put_double(out, v);
 }
 
-void rdb_put_field_string(struct buf *out, const void *bytes, uint64_t len)
-{
-	rdb_put_len(out, RDB_FIELD_STRING);
-	rdb_put_string(out, bytes, len);
-}
-
 static bool get_tag(struct rdb_reader *r, enum rdb_field expected)
 {
 	uint64_t tag;

@@ -75,7 +75,6 @@ enum rdb_field {
 /* Each writes or reads a tag and its field. The readers return false at another tag. */
 void rdb_put_field_unsigned(struct buf *out, uint64_t v);
 void rdb_put_field_double(struct buf *out, double v);
-void rdb_put_field_string(struct buf *out, const void *bytes, uint64_t len);
 bool rdb_get_field_unsigned(struct rdb_reader *r, uint64_t *ret);
 bool rdb_get_field_signed(struct rdb_reader *r, int64_t *ret);
 bool rdb_get_field_double(struct rdb_reader *r, double *ret);

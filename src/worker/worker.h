@@ -51,7 +51,6 @@ enum {
 #define REQUEST_ARENA_SLACK (8ull << 20)
 #define WORKER_BLOB_LIMIT_TIGHT (1ull << 20) /* the first one, when the node's memory is tight */
 
-struct blob;
 struct waiters;
 struct worker;
 

@@ -43,8 +43,6 @@
 
 #include "bulkhead/ipc/limits.h"
 
-struct shardpage;
-
 enum fence_state {
 	FENCE_NONE = 0, /* no operation yet */
 	FENCE_READY = 1,

@@ -42,7 +42,6 @@
 struct buf;
 struct shard;
 struct checkpoint;
-struct effect_sink;
 
 enum { CHECKPOINT_BLOCK_BYTES = 64 << 10 };
 /* What has changed waits in memory for the next steps. From FOLLOW_BYTES on it wants one soon; with

@@ -14,7 +14,6 @@ struct split;
 /* The sources have the placement rule `source_rule`, and the targets that of this process. If the
  * two differ, the sources must be a standalone node's. */
 struct split *split_create(unsigned sources, unsigned targets, const char *source_rule);
-void split_destroy(struct split *s);
 
 /* Distributes the first block in the n bytes at p, the next of that source's checkpoint, and sets
  * *ret_used to its length. Returns as checkpoint_read() does, but never CHECKPOINT_NO_ROOM. */

@@ -1,6 +1,5 @@
 /* CLIENT TRACKING, CACHING, TRACKINGINFO and GETREDIR. */
 #include <stdlib.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 

@@ -18,7 +18,6 @@
 
 struct audience;
 struct client;
-struct shard_link;
 
 enum tracking_option {
 	TRACKING_ON = 1u << 0,

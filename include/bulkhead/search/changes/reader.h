@@ -66,7 +66,6 @@ struct changes_host {
 /* `views` has an element per shard, and must outlive the reader. */
 struct changes_reader *changes_create(const struct changes_host *host,
 				      const struct arena_view *views, unsigned shards);
-void changes_destroy(struct changes_reader *r);
 /* Takes over the non-blocking socket to a worker, and closes the previous one. */
 void changes_connect(struct changes_reader *r, unsigned shard, int fd);
 /* Returns an epoll descriptor, which is readable when changes_step() has work. */

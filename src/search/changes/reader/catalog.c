@@ -313,13 +313,6 @@ static void drop_unlisted(struct changes_reader *r)
 	mem_free(r->by_name);
 }
 
-void reader_clear_catalog(struct changes_reader *r)
-{
-	for (size_t i = 0; i < r->count; i++)
-		r->by_id[i]->index = NULL; /* the host frees its own */
-	drop_unlisted(r);
-}
-
 void reader_replace_definitions(struct changes_reader *r, struct wire in, struct wire steady)
 {
 	struct buf all = { 0 };

@@ -100,7 +100,6 @@ void reader_apply_catalog(struct changes_reader *r, struct worker_link *l, struc
 /* Takes the definitions of a CATALOG record. A new index is scanned, unless its byte in `steady` is
  * set. */
 void reader_replace_definitions(struct changes_reader *r, struct wire in, struct wire steady);
-void reader_clear_catalog(struct changes_reader *r);
 void reader_begin_scan(struct changes_reader *r, struct followed *f);
 /* Has each index scan the partition, after its present scan. */
 void reader_scan_partition(struct changes_reader *r, unsigned partition);

@@ -310,17 +310,6 @@ struct changes_reader *changes_create(const struct changes_host *host,
 	return r;
 }
 
-void changes_destroy(struct changes_reader *r)
-{
-	for (struct worker_link *l = r->links; l < r->links + r->shards; l++) {
-		disconnect(r, l);
-		buf_free(&l->catalog);
-	}
-	reader_clear_catalog(r);
-	close(r->epoll_fd);
-	mem_free(r);
-}
-
 int changes_fd(const struct changes_reader *r)
 {
 	return r->epoll_fd;

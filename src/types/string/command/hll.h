@@ -25,7 +25,6 @@ enum {
 	HLL_DENSE_BYTES = HLL_HEADER_BYTES + HLL_REGISTERS * 6 / 8,
 	/* Two bytes for each register: no valid sparse value is longer. */
 	HLL_SPARSE_BYTES_MAX = HLL_HEADER_BYTES + HLL_REGISTERS * 2,
-	HLL_EMPTY_BYTES = HLL_HEADER_BYTES + 2,
 	HLL_HISTOGRAM = 64,
 };
 
