@@ -110,7 +110,7 @@ struct fence_words {
 	_Atomic uint64_t answered;
 	uint64_t reply_bytes, answer_bytes;
 	uint32_t answer_is_error; /* enum fence_error */
-	/* Low bits of the key that it last read as coordinator, or offered delegation for. */
+	/* Low bits of the key that it last read as coordinator. */
 	_Atomic uint32_t reading;
 	_Alignas(64) _Atomic int cpu; /* where it last waited for another worker; only a hint */
 	/* A robust futex that nobody waits on: the thread id of the last worker that has served

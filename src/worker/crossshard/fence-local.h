@@ -33,18 +33,6 @@ static inline uint64_t fence_deadline(uint64_t now_ns, unsigned ms)
 	return now_ns + (uint64_t)ms * 1000000;
 }
 
-/* A participant that knows delegated commands and guesses sets `reading` before it arrives. Older
- * releases set it only as coordinators. */
-static inline void fence_offer_delegation(struct fence_words *own, uint64_t key)
-{
-	atomic_store_explicit(&own->reading, (uint32_t)key, memory_order_relaxed);
-}
-
-static inline bool fence_accepts_delegation(const struct fence_words *participant, uint64_t key)
-{
-	return atomic_load_explicit(&participant->reading, memory_order_relaxed) == (uint32_t)key;
-}
-
 /* ---- messages: a command on its way to another shard ---- */
 
 /* What precedes the arguments. */

@@ -606,16 +606,6 @@ bool fence_has_lost_one(const struct exec *x)
 	return ld->is_lost;
 }
 
-static bool all_accept_delegation(const struct fence_op *op)
-{
-	for (uint64_t s = op->shards & ~(1ull << op->home); s != 0; s &= s - 1) {
-		if (!fence_accepts_delegation(fence_of(op->w, (unsigned)__builtin_ctzll(s)),
-					      op->key))
-			return false;
-	}
-	return true;
-}
-
 /* Starts with nothing deferred. */
 static struct exec_home *home_for(struct lead *ld, bool is_optimistic)
 {
@@ -624,7 +614,7 @@ static struct exec_home *home_for(struct lead *ld, bool is_optimistic)
 		buf_clear(&put_off[shard]); /* of an operation that was undone */
 	forget_pending();
 	ld->is_optimistic = is_optimistic;
-	ld->coordinator.may_delegate = is_optimistic && all_accept_delegation(&ld->op);
+	ld->coordinator.may_delegate = is_optimistic;
 	ld->coordinator.may_guess = ld->coordinator.may_delegate && guesses.skips == 0;
 	ld->coordinator.delegate = delegate;
 	ld->coordinator.run_returned = run_returned;

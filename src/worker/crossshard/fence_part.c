@@ -434,7 +434,6 @@ void fence_take_part(struct worker *w, struct link *l, const struct request_head
 	if (fence_state_in(own, p.op.key) == FENCE_NONE) {
 		/* Only before it arrives: from then on the coordinator reads the arena. */
 		w->room = upkeep_make_room(w);
-		fence_offer_delegation(own, p.op.key);
 		if (waiters_is_too_early(w, l, head))
 			fence_decline(own, p.op.key, p.op.home);
 		else
