@@ -310,7 +310,7 @@ SIMULATOR = \
 tests_sim_test_absence_SOURCES = tests/sim/test_absence.c $(SIMULATOR)
 tests_sim_test_absence_LDADD = $(tests_sim_test_mesh_LDADD)
 tests_sim_test_audit_SOURCES = tests/sim/test_audit.c $(SIMULATOR)
-tests_sim_test_audit_LDADD = $(LOG_LIBS) $(MESH_LIBS) $(CHECK_LIBS)
+tests_sim_test_audit_LDADD = $(tests_sim_test_mesh_LDADD)
 tests_sim_test_epochs_SOURCES = tests/sim/test_epochs.c $(SIMULATOR)
 tests_sim_test_epochs_LDADD = $(tests_sim_test_mesh_LDADD)
 tests_sim_test_limits_SOURCES = tests/sim/test_limits.c $(SIMULATOR)
@@ -322,7 +322,7 @@ tests_sim_test_members_LDADD = $(tests_sim_test_mesh_LDADD)
 tests_sim_test_scale_SOURCES = tests/sim/test_scale.c $(SIMULATOR)
 tests_sim_test_scale_LDADD = $(tests_sim_test_mesh_LDADD)
 tests_sim_test_mesh_SOURCES = tests/sim/test_mesh.c $(SIMULATOR)
-tests_sim_test_mesh_LDADD = $(LOG_LIBS) $(MESH_LIBS) $(CHECK_LIBS)
+tests_sim_test_mesh_LDADD = tests/sim/libinvariants.a $(LOG_LIBS) $(MESH_LIBS) $(CHECK_LIBS)
 tests_sim_test_copy_SOURCES = tests/sim/test_copy.c $(SIMULATOR)
 tests_sim_test_copy_LDADD = $(tests_sim_test_mesh_LDADD)
 tests_sim_test_diff_SOURCES = tests/sim/test_diff.c $(SIMULATOR)
@@ -389,13 +389,18 @@ tests_fuzz_fuzz_restore_SOURCES = tests/fuzz/fuzz_restore.c tests/unit/harness.c
 tests_fuzz_fuzz_filter_SOURCES = tests/fuzz/fuzz_filter.c tests/unit/harness.c
 tests_fuzz_fuzz_filter_LDADD = $(FUZZ_MAIN) $(LDADD)
 tests_fuzz_fuzz_peer_SOURCES = tests/fuzz/fuzz_peer.c tests/fuzz/peer.h $(REPLICA_NET)
-tests_fuzz_fuzz_peer_LDADD = $(FUZZ_MAIN) $(MESH_LIBS)
+tests_fuzz_fuzz_peer_LDADD = $(FUZZ_MAIN) tests/sim/libinvariants.a $(MESH_LIBS)
 tests_fuzz_peer_seeds_SOURCES = tests/fuzz/peer_seeds.c $(REPLICA_NET)
 tests_fuzz_peer_seeds_LDADD = $(CRDT_LIBS)
 EXTRA_PROGRAMS += $(FUZZ_TARGETS) tests/fuzz/peer_seeds
 EXTRA_LIBRARIES = tests/fuzz/libreplay.a
 tests_fuzz_libreplay_a_SOURCES = tests/fuzz/replay.c
 CLEANFILES += tests/fuzz/libreplay.a
+# The checks of the mesh's private state, for the simulator and fuzz_peer.
+EXTRA_LIBRARIES += tests/sim/libinvariants.a
+tests_sim_libinvariants_a_SOURCES = tests/sim/invariants.c tests/sim/invariants.h
+tests_sim_libinvariants_a_CPPFLAGS = $(src_mesh_libmesh_a_CPPFLAGS)
+CLEANFILES += tests/sim/libinvariants.a
 if ENABLE_FUZZ
 FUZZ_MAIN = $(FUZZ_LIBS)
 else

@@ -6,7 +6,6 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/audit/audit_compare.c \
 	src/mesh/audit/audit_relay.c \
 	src/mesh/catch_up.c \
-	src/mesh/check.c \
 	src/mesh/commands.c \
 	src/mesh/consensus/campaign.c \
 	src/mesh/consensus/commit.c \

@@ -5,6 +5,7 @@
  * replays. Each input gets a new node.
  */
 #include "../sim/hello.h"
+#include "../sim/invariants.h"
 #include "../unit/replica_net.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/mesh/mesh.h"

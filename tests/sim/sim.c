@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "../unit/test_base.h"
+#include "invariants.h"
 #include "moves.h"
 #include "primary.h"
 

@@ -157,9 +157,6 @@ void mesh_configure(struct mesh *m, const struct mesh_options *options);
 /* Handles all input and timers and produces output. Returns the mono_us at which to call it again
  * at the latest. Call it after any event too. */
 uint64_t mesh_step(struct mesh *m, struct mesh_time now);
-/* Returns NULL if the mesh's invariants hold, else the first broken one as a static text. For
- * tests, right after mesh_step(). */
-const char *mesh_check(const struct mesh *m);
 
 /* Publish the routes of a step before its result. */
 enum mesh_catch_up mesh_catch_up(const struct mesh *m);

@@ -6,7 +6,7 @@
  *   channel  the socket to a local worker, and what is known of its shard
  *
  * A function named *_on_* handles one message and reports a malformed one through `in`. Each source
- * file states its invariants, and check.c verifies them.
+ * file states its invariants, and tests/sim/invariants.c verifies them.
  */
 #ifndef BULKHEAD_MESH_STATE_MESH_H
 #define BULKHEAD_MESH_STATE_MESH_H

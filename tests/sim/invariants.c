@@ -1,5 +1,7 @@
 /* Verifies the invariants that the mesh's files state. They hold whatever the peers send, so a
  * failure is a bug on this node. Each function returns the first broken rule, or NULL. */
+#include "invariants.h"
+
 #include "membership/members.h"
 #include "state/causal.h"
 #include "state/lookup.h"

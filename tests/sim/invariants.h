@@ -1,0 +1,10 @@
+#ifndef TESTS_SIM_INVARIANTS_H
+#define TESTS_SIM_INVARIANTS_H
+
+struct mesh;
+
+/* Returns NULL if the mesh's invariants hold, else the first broken one as a static text. Call it
+ * right after mesh_step(). */
+const char *mesh_check(const struct mesh *m);
+
+#endif
