@@ -4,8 +4,6 @@
  */
 #include "config-local.h"
 
-#include <errno.h>
-#include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>

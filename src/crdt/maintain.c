@@ -9,7 +9,6 @@
  */
 #include <sys/param.h>
 
-#include "bulkhead/store/arena.h"
 #include "bulkhead/store/gate.h"
 #include "copy/receiver.h"
 #include "copy/source.h"
@@ -21,7 +20,6 @@
 #include "object/key.h"
 #include "object/retention.h"
 #include "object/scratch.h"
-#include "object/stamps.h"
 #include "object/walk.h"
 #include "replica-local.h"
 #include "types/string/crdt/patch.h"

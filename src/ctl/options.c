@@ -1,6 +1,5 @@
 #include "options.h"
 
-#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -1,6 +1,4 @@
 /* MEMORY, as far as no single key is concerned: sums over the pages of all processes. */
-#include <stdio.h>
-#include <string.h>
 
 #include "bulkhead/info/totals.h"
 #include "bulkhead/resp/writer.h"

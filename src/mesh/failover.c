@@ -5,7 +5,6 @@
 
 #include "bulkhead/base/num.h"
 #include "commands.h"
-#include "membership/members.h"
 #include "primary/election.h"
 #include "primary/handover.h"
 #include "primary/leaders.h"

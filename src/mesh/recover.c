@@ -13,7 +13,6 @@
 #include "consensus/voters.h"
 #include "membership/members.h"
 #include "membership/reach.h"
-#include "state/lookup.h"
 #include "sync/causal/log.h"
 #include "sync/rollback/rollback.h"
 

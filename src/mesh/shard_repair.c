@@ -14,7 +14,6 @@
 #include "bulkhead/base/num.h"
 #include "catch_up.h"
 #include "commands.h"
-#include "consensus/election_state.h"
 #include "consensus/vote_state.h"
 #include "membership/members.h"
 #include "membership/reach.h"

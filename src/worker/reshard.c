@@ -6,7 +6,6 @@
  */
 #include "reshard.h"
 
-#include <errno.h>
 #include <poll.h>
 #include <unistd.h>
 

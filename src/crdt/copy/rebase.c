@@ -10,7 +10,6 @@
 #include "bulkhead/base/fault.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/crdt/backlog.h"
-#include "collection.h"
 #include "merge/merge.h"
 #include "merge/settle.h"
 #include "merge/transact.h"

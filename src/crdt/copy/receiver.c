@@ -27,7 +27,6 @@
 #include "merge/transact.h"
 #include "object/dirty.h"
 #include "object/size.h"
-#include "object/stamps.h"
 
 struct receiver {
 	unsigned partition;

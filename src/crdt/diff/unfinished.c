@@ -5,7 +5,6 @@
  */
 #include "diff/unfinished.h"
 
-#include "bulkhead/store/arena.h"
 #include "bulkhead/store/gate.h"
 #include "object/key.h"
 #include "object/scratch.h"

@@ -23,7 +23,6 @@
 
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/mem.h"
-#include "bulkhead/base/num.h"
 #include "bulkhead/effect/effect.h"
 #include "bulkhead/log/frame.h"
 #include "bulkhead/store/memory.h"

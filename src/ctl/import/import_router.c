@@ -8,7 +8,6 @@
  *   keys in several         import_spanning.c
  *   MULTI                   queued here; at EXEC the commands run as above, so not atomically
  */
-#include <string.h>
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/mem.h"

@@ -1,7 +1,6 @@
 #include "collector.h"
 
 #include <curl/curl.h>
-#include <inttypes.h>
 #include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>

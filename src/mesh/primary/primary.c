@@ -7,7 +7,6 @@
 #include <stdio.h>
 
 #include "bulkhead/base/panic.h"
-#include "membership/members.h"
 #include "membership/reach.h"
 #include "placement/routes.h"
 #include "primary/announce.h"

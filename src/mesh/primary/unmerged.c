@@ -13,7 +13,6 @@
 
 #include "membership/reach.h"
 #include "placement/ownership.h"
-#include "state/lookup.h"
 #include "sync/late/terms.h"
 #include "util/containers.h"
 

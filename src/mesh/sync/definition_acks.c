@@ -13,7 +13,6 @@
 
 #include "bulkhead/mesh/management.h"
 #include "sync/definitions.h"
-#include "transport/channel.h"
 #include "transport/durable.h"
 
 enum {

@@ -15,7 +15,6 @@
 
 #include "membership/reach.h"
 #include "state/lookup.h"
-#include "transport/channel.h"
 
 static struct partset leased_partitions(const struct mesh *m)
 {

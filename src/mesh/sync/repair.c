@@ -13,7 +13,6 @@
 
 #include "bulkhead/store/tx.h"
 #include "membership/members.h"
-#include "membership/reach.h"
 #include "membership/unawaited.h"
 #include "state/lookup.h"
 #include "sync/causal/cuts.h"
@@ -25,7 +24,6 @@
 #include "sync/late/fetch.h"
 #include "sync/late/terms.h"
 #include "sync/spool.h"
-#include "sync/transfer.h"
 #include "sync/whole/group.h"
 #include "transport/channel.h"
 #include "util/containers.h"

@@ -9,7 +9,6 @@
 #include "reply/reply.h"
 #include "report/client_registry.h"
 #include "routing/feed_node.h"
-#include "session/session.h"
 
 #define POLL_S 0.005
 

@@ -23,7 +23,6 @@
 #include "bulkhead/base/scratch.h"
 #include "bulkhead/command/arg.h"
 #include "bulkhead/command/overtaken.h"
-#include "reply/pending.h"
 #include "reply/reply.h"
 #include "session/pause.h"
 #include "session/session.h"

@@ -20,7 +20,6 @@
 #include "bulkhead/base/num.h"
 #include "bulkhead/command/queries.h"
 #include "bulkhead/resp/writer.h"
-#include "reply/pending.h"
 #include "routing/route.h"
 #include "routing/shards.h"
 #include "stats/latency.h"

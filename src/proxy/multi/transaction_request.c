@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "bulkhead/base/mem.h"
-#include "reply/pending.h"
 #include "routing/queued.h"
 #include "routing/route.h"
 #include "routing/scripts.h"

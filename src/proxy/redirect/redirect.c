@@ -12,7 +12,6 @@
 #include "multi/transaction.h"
 #include "pubsub/pubsub.h"
 #include "pubsub/tracking.h"
-#include "redirect/strong.h"
 #include "reply/reply.h"
 #include "routing/blocked.h"
 #include "routing/peer_wait.h"

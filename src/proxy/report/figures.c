@@ -2,9 +2,7 @@
 #include "report/figures.h"
 
 #include <stdlib.h>
-#include <string.h>
 #include <sys/resource.h>
-#include <unistd.h>
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/mem.h"

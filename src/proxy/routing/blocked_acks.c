@@ -1,6 +1,5 @@
 /* Clients that wait for acknowledgements: of the disks (WAITAOF), or of peers (WAIT). */
 #include "bulkhead/base/mem.h"
-#include "reply/pending.h"
 #include "routing/blocked-local.h"
 #include "routing/peer_wait.h"
 #include "routing/saving.h"

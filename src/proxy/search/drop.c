@@ -9,7 +9,6 @@
 #include "bulkhead/redis_cluster/footprint.h"
 #include "bulkhead/resp/writer.h"
 #include "redirect/redirect.h"
-#include "reply/pending.h"
 #include "reply/reply.h"
 #include "routing/barriers.h"
 #include "routing/route.h"

@@ -1,7 +1,6 @@
 #include "stats/spans.h"
 
 #include <stdio.h>
-#include <string.h>
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/rand.h"

@@ -2,7 +2,6 @@
  * single elements. Worker only. */
 #include "bulkhead/store/dots.h"
 
-#include "bulkhead/store/arena.h"
 #include "bulkhead/store/pack.h"
 #include "keyspace/mutate-local.h"
 #include "replication/dots-local.h"

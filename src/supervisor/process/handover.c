@@ -9,7 +9,6 @@
  */
 #include "process/process-local.h"
 
-#include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>

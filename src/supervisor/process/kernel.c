@@ -3,7 +3,6 @@
 #include "process/process-local.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <stdint.h>
 #include <sys/mman.h>
 #include <sys/random.h>

@@ -10,7 +10,6 @@
 #include "bulkhead/base/spill.h"
 #include "bulkhead/base/thread.h"
 #include "wal/log-local.h"
-#include "wal/log.h"
 
 enum {
 	STEP_BYTES = 8 << 10,    /* about 60 µs */

@@ -4,7 +4,6 @@
 
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/scratch.h"
-#include "bulkhead/search/changes/source.h"
 #include "bulkhead/command/drop_index.h"
 #include "bulkhead/command/run.h"
 #include "bulkhead/command/script_store.h"

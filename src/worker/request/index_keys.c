@@ -19,7 +19,6 @@
 #include "bulkhead/search/changes/source.h"
 #include "bulkhead/command/drop_index.h"
 #include "bulkhead/command/run.h"
-#include "bulkhead/command/script_store.h"
 #include "bulkhead/mesh/routes.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/keyspace.h"

@@ -7,7 +7,6 @@
 
 #include "bulkhead/base/scratch.h"
 #include "bulkhead/command/acl_prefix.h"
-#include "bulkhead/command/script_store.h"
 #include "bulkhead/resp/writer.h"
 #include "request/index_args.h"
 

@@ -26,7 +26,6 @@
 
 #include "bulkhead/mesh/unsent.h"
 #include "membership/reach.h"
-#include "state/lookup.h"
 #include "sync/causal/pending.h"
 #include "sync/late/fetch.h"
 #include "sync/late/terms.h"

@@ -21,7 +21,6 @@
  */
 #include "sync/late/withdraw.h"
 
-#include "state/lookup.h"
 #include "sync/late/fetch.h"
 #include "sync/late/terms.h"
 #include "sync/late/transactions.h"

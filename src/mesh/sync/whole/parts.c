@@ -17,7 +17,6 @@
  */
 #include "sync/whole/parts.h"
 
-#include "state/lookup.h"
 #include "sync/late/terms.h"
 #include "transport/channel.h"
 #include "util/events.h"

@@ -23,7 +23,6 @@
 #include "bulkhead/crdt/history.h"
 #include "membership/members.h"
 #include "membership/reach.h"
-#include "state/lookup.h"
 #include "sync/late/terms.h"
 #include "sync/repair.h"
 #include "sync/spool.h"

@@ -2,7 +2,6 @@
 #include "query/lexer.h"
 
 #include <ctype.h>
-#include <strings.h>
 
 #include "text/analyzer.h"
 

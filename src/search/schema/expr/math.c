@@ -2,7 +2,6 @@
 #include "expr-local.h"
 
 #include <math.h>
-#include <string.h>
 
 #include "bulkhead/base/num.h"
 

@@ -11,7 +11,6 @@
  */
 #include <float.h>
 #include <math.h>
-#include <stdlib.h>
 
 #include "bulkhead/base/fault.h"
 #include "bulkhead/json/number.h"

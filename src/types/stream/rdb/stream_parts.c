@@ -4,7 +4,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "bulkhead/base/mem.h"
 #include "file-local.h"
 #include "types/stream/rdb/stream-local.h"
 
