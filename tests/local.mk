@@ -201,6 +201,8 @@ tests_model_test_replica_fold_LDADD = $(CRDT_LIBS) $(CHECK_LIBS)
 tests_model_test_replica_laws_SOURCES = tests/model/test_replica_laws.c tests/model/commands.c \
 	$(REPLICA_NET)
 tests_model_test_replica_laws_LDADD = $(CRDT_LIBS) $(CHECK_LIBS)
+tests_unit_test_settings_files_SOURCES = tests/unit/test_settings_files.c \
+	tests/unit/settings_pages.c tests/unit/settings_pages.h
 tests_unit_test_search_query_SOURCES = tests/unit/test_search_query.c tests/unit/search_schema.h
 tests_unit_test_search_query_CPPFLAGS = $(SEARCH_CPPFLAGS)
 tests_unit_test_search_query_LDADD = $(SEARCH_LIBS) $(CHECK_LIBS)

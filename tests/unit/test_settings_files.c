@@ -14,6 +14,7 @@
 #include "bulkhead/base/settings.h"
 
 #include "../../src/base/settings/settings-local.h"
+#include "settings_pages.h"
 
 #define RANDOM_ROUNDS 300
 

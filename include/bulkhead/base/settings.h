@@ -432,9 +432,7 @@ static inline unsigned settings_min_replicas(const struct settings *s)
 
 /* ---- Documentation ------------------------------------------------------------------------ */
 
-/* Each writes a text that depends on the table only, not on the machine. */
-void settings_print_help(FILE *out);    /* part of `bulkheadd --help` */
-void settings_print_example(FILE *out); /* conf/bulkhead.conf */
-void settings_print_man(FILE *out);     /* docs/man/bulkhead.conf.5.in */
+/* Writes a part of `bulkheadd --help`. It depends on the table only, not on the machine. */
+void settings_print_help(FILE *out);
 
 #endif

@@ -265,4 +265,19 @@ bool settings_check_announce_hostname(const struct settings *s, char *reason);
 bool settings_check_announce_ip(const struct settings *s, char *reason);
 bool settings_check_replication_wal(const struct settings *s, char *reason);
 
+/* ---- docs.c ---- */
+
+/* How a kind of output writes its paragraphs. */
+struct settings_style {
+	const char *prefix;                                      /* of every line */
+	void (*put_word)(FILE *out, const char *word, size_t n); /* NULL: as it is */
+};
+
+/* Writes `text` as lines of at most 78 characters. */
+void settings_put_paragraph(FILE *out, const struct settings_style *style, const char *text);
+bool settings_starts_section(int id);
+/* The inert settings come last, and are only named, by settings_put_inert(). */
+bool settings_is_described(int id);
+void settings_put_inert(FILE *out, const struct settings_style *style);
+
 #endif
