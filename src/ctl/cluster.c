@@ -1,6 +1,6 @@
 /* The steps are driven from here, because this program outlives the restart of its own node. Every
  * request (ADMIN_MEMBER) can be repeated without harm, so a lost one is simply sent again. */
-#include "cluster.h"
+#include "commands.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

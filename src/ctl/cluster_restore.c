@@ -4,7 +4,7 @@
  * Invariant: a restore that a running server has not accepted is not pending. It would
  * replace the data at some later restart.
  */
-#include "cluster_restore.h"
+#include "commands.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -2,7 +2,7 @@
  * A server that runs is asked for the file by SYNC, as redis-cli --rdb does; the data of one that
  * does not is read by bulkhead-export from its directory. A file gets its name when it is complete.
  */
-#include "export.h"
+#include "commands.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,6 +1,6 @@
 /* Polls the control socket for metrics and draws the difference between two readings. On a terminal
  * it redraws the screen until q is pressed; otherwise it prints one frame after another. */
-#include "top.h"
+#include "commands.h"
 
 #include <math.h>
 #include <poll.h>

@@ -1,6 +1,6 @@
 /* Proves that an archive restores: bulkhead-archiver restores it into a temporary directory, and
  * bulkhead-export loads that with the code that a server recovers with. */
-#include "verify.h"
+#include "commands.h"
 
 #include <ftw.h>
 #include <limits.h>

@@ -1,4 +1,4 @@
-#include "import/import.h"
+#include "commands.h"
 
 #include <inttypes.h>
 #include <poll.h>

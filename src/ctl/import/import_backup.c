@@ -15,7 +15,7 @@
 #include <unistd.h>
 
 #include "bulkhead/base/mem.h"
-#include "export.h"
+#include "commands.h"
 
 enum { WAIT_MS = 10 };
 

@@ -1,4 +1,4 @@
-#include "shadow/call.h"
+#include "shadow/shadow-local.h"
 
 #include <strings.h>
 

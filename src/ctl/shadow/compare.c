@@ -1,6 +1,6 @@
 /* Replies are reduced to 64-bit digests, in which unordered elements are added up. Errors compare
  * by their code, because versions word them differently. */
-#include "shadow/compare.h"
+#include "shadow/shadow-local.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,10 +1,7 @@
-#include "shadow/judge.h"
+#include "shadow/shadow-local.h"
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/resp/writer.h"
-#include "shadow/compare.h"
-#include "shadow/keys.h"
-#include "shadow/report.h"
 
 enum { CLOCK_SLACK_MS = 100, SUBSCRIPTION_SLACK_MS = 1000 };
 

@@ -1,4 +1,4 @@
-#include "shadow/keys.h"
+#include "shadow/shadow-local.h"
 
 #include "bulkhead/base/mem.h"
 

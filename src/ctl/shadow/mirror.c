@@ -3,17 +3,12 @@
  * connection's unanswered call, so the secondary sees dependent calls in the primary's order and
  * independent ones in parallel.
  */
-#include "shadow/mirror.h"
+#include "shadow/shadow-local.h"
 
 #include <string.h>
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/mem.h"
-#include "shadow/compare.h"
-#include "shadow/judge.h"
-#include "shadow/keys.h"
-#include "shadow/replies.h"
-#include "shadow/report.h"
 
 enum {
 	SILENCE_MS = 30000,

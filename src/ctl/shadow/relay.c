@@ -1,4 +1,4 @@
-#include "shadow/relay.h"
+#include "shadow/shadow-local.h"
 
 #include <errno.h>
 #include <string.h>
@@ -8,8 +8,6 @@
 #include "bulkhead/base/list.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/net/linger.h"
-#include "shadow/report.h"
-#include "shadow/tap.h"
 
 enum { BACKLOG_BYTES_MAX = 1 << 20, ACCEPTS_MAX = 64, LISTEN_BACKLOG = 4096 };
 #define ACCEPT_PAUSE_S 0.1

@@ -1,6 +1,4 @@
-#include "shadow/replies.h"
-
-#include "shadow/compare.h"
+#include "shadow/shadow-local.h"
 
 enum { IDLE_BUFFER_MAX = 16 << 10 };
 

@@ -1,4 +1,4 @@
-#include "shadow/report.h"
+#include "shadow/shadow-local.h"
 
 #include <ctype.h>
 #include <inttypes.h>

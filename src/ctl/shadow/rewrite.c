@@ -1,11 +1,10 @@
 /* A command is mirrored after the primary has answered, so one that leaves a choice to the server
  * can be replaced by one that makes the primary's choice. */
-#include "shadow/call.h"
+#include "shadow/shadow-local.h"
 
 #include <strings.h>
 
 #include "bulkhead/resp/writer.h"
-#include "shadow/compare.h"
 
 struct replacement {
 	uint32_t index; /* 0: none */

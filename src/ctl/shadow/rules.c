@@ -1,6 +1,6 @@
 /* What the command table does not say about a command: how far its reply is determined by the data,
  * and whether it may be run a second time on another server. */
-#include "shadow/call.h"
+#include "shadow/shadow-local.h"
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/num.h"

@@ -2,11 +2,11 @@
  * One thread, in which nothing blocks:
  *
  *   relay.c    client <-> primary, as bytes
- *   tap.c      requests and replies of a connection, paired into calls (call.h)
+ *   tap.c      requests and replies of a connection, paired into calls
  *   mirror.c   calls -> secondary
  *   judge.c    the two replies -> report.c
  */
-#include "shadow/shadow.h"
+#include "commands.h"
 
 #include <signal.h>
 #include <stdio.h>
@@ -20,11 +20,7 @@
 #include "bulkhead/base/net.h"
 #include "bulkhead/base/num.h"
 #include "client.h"
-#include "shadow/compare.h"
-#include "shadow/keys.h"
-#include "shadow/mirror.h"
-#include "shadow/relay.h"
-#include "shadow/report.h"
+#include "shadow/shadow-local.h"
 #include "usage.h"
 
 enum { BUFFER_DEFAULT = 64 << 20, BUFFER_MIN = 64 << 10, OPEN_FILES_MAX = 1 << 20 };

@@ -1,13 +1,7 @@
-#include "shadow/tap.h"
+#include "shadow/shadow-local.h"
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/num.h"
-#include "shadow/compare.h"
-#include "shadow/judge.h"
-#include "shadow/keys.h"
-#include "shadow/mirror.h"
-#include "shadow/replies.h"
-#include "shadow/report.h"
 
 enum { IDLE_BUFFER_MAX = 16 << 10 };
 

@@ -1,4 +1,4 @@
-#include "shadow/wire.h"
+#include "shadow/shadow-local.h"
 
 #include <errno.h>
 #include <netdb.h>
