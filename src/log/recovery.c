@@ -202,7 +202,7 @@ const char *wal_apply(struct shard *sh, const struct wal_view *frame, unsigned f
 
 /* ---- what operations over several shards there are ---- */
 
-static bool note_part(void *arg, const struct wal_view *frame)
+bool wal_note_part(void *arg, const struct wal_view *frame)
 {
 	struct wal_found *found = arg;
 	found->last_key = frame->key;
@@ -225,7 +225,7 @@ struct wal_end wal_survey(const struct wal_files *files, const struct wal_index 
 	struct wal_end end = { 0 };
 	for (size_t from = index->count; from > 0; from--) {
 		found->count = 0;
-		wal_read_segments(files, index, from - 1, UINT64_MAX, note_part, found, &end);
+		wal_read_segments(files, index, from - 1, UINT64_MAX, wal_note_part, found, &end);
 		if (end.lsn > end.begin && end.stable >= end.begin)
 			break;
 	}

@@ -14,22 +14,8 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/effect/effect.h"
 #include "bulkhead/log/parts.h"
+#include "bulkhead/log/recovery.h"
 #include "bulkhead/store/tx.h"
-
-static void note_part(struct wal_found *found, const struct wal_view *frame)
-{
-	found->last_key = frame->key;
-	if (frame->shards == 0)
-		return;
-	if (found->count == found->cap) {
-		found->cap = found->cap * 2 + 64;
-		found->part = mem_realloc(found->part, found->cap * sizeof(*found->part));
-	}
-	found->part[found->count++] = (struct log_part){ .begin = frame->lsn,
-							 .end = frame->lsn + frame->bytes,
-							 .key = frame->key,
-							 .shards = frame->shards };
-}
 
 /* Stamps only grow. Where the clock was ahead once, all that came after it was set right has the
  * time at which it was. */
@@ -97,7 +83,7 @@ static void survey(struct restored *log, uint64_t time_ms, struct wal_found *fou
 		}
 		if (frame_ms > intact_ms)
 			intact_ms = frame_ms;
-		note_part(found, &v);
+		(void)wal_note_part(found, &v);
 		log->is_of_member |= has_membership;
 	}
 	if (next != WAL_FRAME && log->base < log->limit && r.lsn != log->limit)
