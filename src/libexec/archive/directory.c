@@ -104,16 +104,10 @@ static int get(struct place *p, const char *name, struct buf *out, char *version
 
 static int replace(struct place *p, const char *name, const struct buf *data, char *version)
 {
-	char there[PLACE_VERSION_MAX] = "";
-	struct buf old = { 0 };
-	int err = get(p, name, &old, there);
+	int err = place_check_version(p, name, version);
 
-	buf_free(&old);
-	if (err != 0 && err != -ENOENT)
-		return err;
-	if (strcmp(there, version) != 0)
-		return place_fail(p, -ESTALE, "another writer has modified", name);
-	err = write_file(p, name, data);
+	if (err == 0)
+		err = write_file(p, name, data);
 	if (err == 0)
 		place_sum(data, version);
 	return err;

@@ -29,5 +29,7 @@ void place_sum(const struct buf *data, char *text);
 
 struct place *directory_open(const struct place_options *options);
 struct place *s3_open(const struct place_options *options);
+/* Returns 0 if that version of the object is there, -ESTALE if another is, or a negative errno. */
+int place_check_version(struct place *p, const char *name, const char *version);
 
 #endif

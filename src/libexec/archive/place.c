@@ -1,3 +1,4 @@
+#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -57,6 +58,20 @@ int place_put(struct place *p, const char *name, const struct buf *data, char *v
 int place_get(struct place *p, const char *name, struct buf *out, char *version)
 {
 	return p->kind->get(p, name, out, version);
+}
+
+int place_check_version(struct place *p, const char *name, const char *version)
+{
+	char there[PLACE_VERSION_MAX] = "";
+	struct buf old = { 0 };
+	int err = place_get(p, name, &old, there);
+
+	buf_free(&old);
+	if (err != 0 && err != -ENOENT)
+		return err;
+	return strcmp(there, version) == 0
+		       ? 0
+		       : place_fail(p, -ESTALE, "another writer has modified", name);
 }
 
 int place_size(struct place *p, const char *name, uint64_t *ret)

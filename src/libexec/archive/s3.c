@@ -245,21 +245,6 @@ static int get(struct place *p, const char *name, struct buf *out, char *version
 	return err;
 }
 
-/* For stores that ignore the conditions. */
-static int check_version(struct place *p, const char *name, const char *version)
-{
-	char there[PLACE_VERSION_MAX] = "";
-	struct buf old = { 0 };
-	int err = get(p, name, &old, there);
-
-	buf_free(&old);
-	if (err != 0 && err != -ENOENT)
-		return err;
-	return strcmp(there, version) == 0
-		       ? 0
-		       : place_fail(p, -ESTALE, "another writer has modified", name);
-}
-
 static int put_if_match(struct request *r, const char *etag, bool is_bare)
 {
 	char value[PLACE_VERSION_MAX];
@@ -287,7 +272,7 @@ static int replace(struct request *r, const char *etag)
 
 		if (r->status != 412)
 			return err;
-		err = check_version(p, r->name, etag);
+		err = place_check_version(p, r->name, etag);
 		if (err != 0)
 			return err;
 		r->s3->wants_bare_etag = !r->s3->wants_bare_etag;
@@ -302,7 +287,8 @@ static int replace(struct request *r, const char *etag)
 static int put(struct place *p, const char *name, const struct buf *data, char *version)
 {
 	struct request r = { .s3 = of(p), .method = "PUT", .name = name, .data = data };
-	int err = version ? check_version(p, name, version) : 0;
+	/* For stores that ignore the conditions. */
+	int err = version ? place_check_version(p, name, version) : 0;
 	/* Then only the store's condition can tell that the object is missing. */
 	const bool is_hidden = err == -EACCES && !version[0];
 
