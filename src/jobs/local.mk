@@ -1,18 +1,9 @@
 # jobs: background work on the data and its files. Part of bulkheadd.
 src_supervisor_libsupervisor_a_SOURCES += \
-	include/bulkhead/jobs/archiver.h \
-	include/bulkhead/jobs/clients.h \
-	include/bulkhead/jobs/cluster.h \
-	include/bulkhead/jobs/imports.h \
-	include/bulkhead/jobs/operations.h \
-	include/bulkhead/jobs/reshard.h \
-	include/bulkhead/jobs/saves.h \
-	include/bulkhead/jobs/wal.h \
 	src/jobs/archiver.c \
 	src/jobs/balance/balancer.c \
 	src/jobs/balance/cpu_time.c \
 	src/jobs/balance/packing.c \
-	src/jobs/balance/packing.h \
 	src/jobs/cluster/former_names.c \
 	src/jobs/cluster/import_lease.c \
 	src/jobs/cluster/member_file.c \
@@ -24,7 +15,6 @@ src_supervisor_libsupervisor_a_SOURCES += \
 	src/jobs/exports.c \
 	src/jobs/follower.c \
 	src/jobs/follower_file.c \
-	src/jobs/jobs-local.h \
 	src/jobs/loader.c \
 	src/jobs/loader_wal.c \
 	src/jobs/migrators.c \
@@ -32,7 +22,6 @@ src_supervisor_libsupervisor_a_SOURCES += \
 	src/jobs/relay.c \
 	src/jobs/reshard/builder.c \
 	src/jobs/reshard/checks.c \
-	src/jobs/reshard/reshard-local.h \
 	src/jobs/reshard/reshard.c \
 	src/jobs/reshard/switch.c \
 	src/jobs/snapshot_files.c \

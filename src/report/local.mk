@@ -1,6 +1,5 @@
 # report: health, metrics and status. Part of bulkheadd.
 src_supervisor_libsupervisor_a_SOURCES += \
-	include/bulkhead/report/report.h \
 	src/report/cluster_status.c \
 	src/report/figure_formats.c \
 	src/report/figures.c \
@@ -8,20 +7,15 @@ src_supervisor_libsupervisor_a_SOURCES += \
 	src/report/health/readiness.c \
 	src/report/health/restore_watch.c \
 	src/report/health/saturation.c \
-	src/report/health/saturation.h \
 	src/report/health/watch.c \
 	src/report/metrics/colocate_advice.c \
-	src/report/metrics/colocate_advice.h \
 	src/report/metrics/colocate_hint.c \
 	src/report/metrics/cross_shard_report.c \
-	src/report/metrics/cross_shard_report.h \
 	src/report/metrics/exposition.c \
 	src/report/metrics/hotkeys.c \
 	src/report/metrics/key_families.c \
-	src/report/metrics/key_families.h \
 	src/report/metrics/spans.c \
 	src/report/monitor.c \
-	src/report/report-local.h \
 	src/report/search_report.c \
 	src/report/slot_report.c \
 	src/report/status.c
