@@ -1,5 +1,5 @@
 /* The rule that `bulkheadctl hotkeys` derives from sampled requests. */
-#include "metrics/colocate_advice.h"
+#include "metrics/metrics-local.h"
 
 #include <stdio.h>
 

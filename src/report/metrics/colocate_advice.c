@@ -7,7 +7,7 @@
  * The families are guesses, so each proposal is compiled and tried on the samples. It is kept only
  * if it gives most of its group's requests one tag, and gathers no family that must stay spread.
  * New patterns come last, so a key that has a tag keeps it. Only merges of tags come first. */
-#include "metrics/colocate_advice.h"
+#include "metrics/metrics-local.h"
 
 #include <ctype.h>
 

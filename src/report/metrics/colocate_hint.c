@@ -12,7 +12,7 @@
 #include "bulkhead/base/json.h"
 #include "bulkhead/base/mem.h"
 
-#include "metrics/colocate_advice.h"
+#include "metrics/metrics-local.h"
 #include "report-local.h"
 
 enum {

@@ -1,13 +1,11 @@
 /* Names are written in the syntax of patterns, which is printable ASCII. */
-#include "metrics/cross_shard_report.h"
+#include "metrics/metrics-local.h"
 
 #include <stdlib.h>
 
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/json.h"
 #include "bulkhead/base/mem.h"
-
-#include "metrics/colocate_advice.h"
 
 struct row {
 	const struct key_family *family;

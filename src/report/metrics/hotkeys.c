@@ -9,7 +9,7 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/num.h"
 
-#include "metrics/cross_shard_report.h"
+#include "metrics/metrics-local.h"
 #include "report-local.h"
 
 enum { SECONDS_DEFAULT = 5, SECONDS_MAX = 60, COUNT_DEFAULT = 20, COUNT_MAX = 100, GRACE_S = 10 };

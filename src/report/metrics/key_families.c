@@ -1,7 +1,7 @@
 /* Punctuation divides a name into words. A word that few requests have is taken for an id, and what
  * precedes the first id is the prefix. Digits alone would not tell: ids may be user names, and
  * Django begins every name with ":1:". */
-#include "metrics/key_families.h"
+#include "metrics/metrics-local.h"
 
 #include <ctype.h>
 

@@ -1,12 +1,18 @@
-/* Groups sampled keys into families by their prefixes, and finds how requests combine them. */
-#ifndef BULKHEAD_REPORT_METRICS_KEY_FAMILIES_H
-#define BULKHEAD_REPORT_METRICS_KEY_FAMILIES_H
+/* The analysis of sampled keys. */
+#ifndef BULKHEAD_REPORT_METRICS_METRICS_LOCAL_H
+#define BULKHEAD_REPORT_METRICS_METRICS_LOCAL_H
 
 #include <stdbool.h>
 #include <stddef.h>
 #include <string.h>
 
+#include "bulkhead/base/buf.h"
+#include "bulkhead/base/colocate.h"
+#include "bulkhead/base/settings.h"
 #include "bulkhead/ipc/key_samples.h"
+
+/* ---- key_families.c ---- */
+/* Groups sampled keys into families by their prefixes, and finds how requests combine them. */
 
 enum { FAMILIES_MAX = 256, FAMILY_IDS = 4, FAMILY_REQUESTS_MAX = 1024 };
 
@@ -65,5 +71,39 @@ static inline bool key_family_is_spread(const struct key_family *f)
 {
 	return f->has_ids && (f->prefix.len == 0 || 2 * f->fixed_weight < f->weight);
 }
+
+/* ---- colocate_advice.c ---- */
+/* Derives a value of the setting `colocate` from sampled requests. No I/O. */
+
+struct colocate_advice {
+	char value[COLOCATE_TEXT_SIZE]; /* the rule in force and new patterns; empty: none helps */
+	bool is_rule_full;              /* some patterns did not fit */
+	double cured_share; /* of the cross-shard requests: those whose keys then have one tag */
+	bool is_helped[FAMILIES_MAX];
+};
+
+/* `current` is the rule in force. */
+void colocate_advise(const struct key_families *families, const char *current,
+		     struct colocate_advice *ret);
+
+/* Appends the shell command that applies the advice to a standalone node. */
+void colocate_advice_write_command(const struct colocate_advice *advice, struct buf *out);
+/* Appends lines that say how to apply it to a node with these settings. */
+void colocate_advice_write_remedy(const struct colocate_advice *advice, const struct settings *s,
+				  struct buf *out);
+
+/* ---- cross_shard_report.c ---- */
+/* The part of `bulkheadctl hotkeys` that explains cross-shard requests. */
+
+struct cross_shard_query {
+	const struct settings *settings;
+	const struct key_samples *sets;
+	unsigned set_count;
+	uint64_t seconds, rows_max;
+	bool is_json;
+};
+
+/* Appends a member to an open JSON object, or text, which is empty if no sample crossed shards. */
+void cross_shard_report(const struct cross_shard_query *query, struct buf *out);
 
 #endif
