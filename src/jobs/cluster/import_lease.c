@@ -3,7 +3,6 @@
  *
  * A mark says that another client has written during a lease. It is a register of its own, so that
  * no renewal on another member overwrites it. Its name is the token and a zero byte. */
-#include <inttypes.h>
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/cluster_mode.h"

@@ -9,7 +9,6 @@
 #include "bulkhead/base/io.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
-#include "bulkhead/crdt/channel.h"
 #include "bulkhead/log/names.h"
 #include "bulkhead/crdt/history.h"
 #include "bulkhead/mesh/table.h"
