@@ -6,8 +6,6 @@
 #include "bulkhead/mesh/mesh.h"
 #include "util/containers.h"
 
-struct worker_channel;
-
 enum { AUDIT_COPIES_MAX = 1 + MESH_PEERS_MAX };
 
 /* A node that takes part in a round. The first is the coordinator. */

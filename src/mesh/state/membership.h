@@ -13,8 +13,6 @@
 enum { PEER_DOWN_US = 2000 * 1000 }; /* of silence, by default and at most */
 
 struct address;
-struct identity;
-struct peer_link;
 struct peer;
 
 struct leave {

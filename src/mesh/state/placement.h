@@ -5,10 +5,6 @@
 #include "placement/placement.h"
 #include "util/containers.h"
 
-struct peer_link;
-struct peer;
-struct worker_channel;
-
 enum copy_state {
 	COPY_NONE,
 	COPY_INCOMING,  /* receives writes; its copy may be incomplete */
