@@ -4,7 +4,7 @@
  * So a file marks a directory that may have such databases, and keeps conversion from
  * beginning. It is written before a client can use them, and removed once they are seen empty.
  */
-#include "supervisor-local.h"
+#include "supervisor.h"
 
 #include <fcntl.h>
 #include <unistd.h>

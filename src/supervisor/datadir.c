@@ -1,4 +1,3 @@
-#include "supervisor-local.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,10 +1,8 @@
-#include "hooks.h"
 
 #include "bulkhead/config/changes.h"
 #include "bulkhead/jobs/saves.h"
 
 #include "control/control-local.h"
-#include "supervisor-local.h"
 #include "process/process-local.h"
 
 static void on_init(struct slot *slot)

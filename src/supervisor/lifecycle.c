@@ -8,7 +8,6 @@
  * nor in a node that has taken over an earlier one's data. Only the loss of a shard that has no WAL
  * ends a running node (process/shard_loss.c).
  */
-#include "supervisor-local.h"
 
 #include <signal.h>
 #include <stdio.h>

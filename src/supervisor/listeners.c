@@ -3,7 +3,7 @@
  * a proxy that is gone, and a restart of a proxy closes no port. The service manager's store keeps
  * them too: a restart of the service closes no port either, connections made meanwhile wait.
  */
-#include "supervisor-local.h"
+#include "supervisor.h"
 
 #include <errno.h>
 #include <netdb.h>

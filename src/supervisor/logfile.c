@@ -1,4 +1,3 @@
-#include "supervisor-local.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -48,8 +48,6 @@
 
 #include "admin/admin-local.h"
 #include "crossshard/crossshard-local.h"
-#include "supervisor-local.h"
-#include "hooks.h"
 #include "process/process-local.h"
 #include "search/search-local.h"
 #include "shm/shm-local.h"

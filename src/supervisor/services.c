@@ -4,7 +4,6 @@
 #include "bulkhead/ipc/spans.h"
 
 #include "process/process-local.h"
-#include "supervisor-local.h"
 
 const struct service_row service_rows[SERVICES] = {
 #define SERVICE(id, name, program, link, memory, limit_ms, backoff_max_ms, calls) \

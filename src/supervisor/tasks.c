@@ -1,5 +1,4 @@
 /* The table of tasks. bulkhead/supervisor/task.h describes the columns. */
-#include "supervisor-local.h"
 
 #include "bulkhead/config/changes.h"
 #include "bulkhead/config/members.h"

@@ -1,4 +1,4 @@
-#include "supervisor-local.h"
+#include "supervisor.h"
 
 #include <errno.h>
 #include <stdbool.h>

@@ -3,7 +3,6 @@
 #include "bulkhead/config/changes.h"
 
 #include "control/control-local.h"
-#include "supervisor-local.h"
 #include "process/process-local.h"
 #include "search/search-local.h"
 #include "shm/shm-local.h"

@@ -20,7 +20,6 @@
 #include "bulkhead/store/arena.h"
 #include "bulkhead/supervisor/superseded.h"
 
-#include "supervisor-local.h"
 #include "process/process-local.h"
 
 #define KEEPS_RULE "keeps colocate\n" /* release 0.4.0 requires it in the report */

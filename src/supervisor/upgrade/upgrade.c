@@ -54,7 +54,6 @@
 #include "bulkhead/supervisor/notify.h"
 
 #include "admin/admin-local.h"
-#include "supervisor-local.h"
 #include "process/early_exit.h"
 #include "process/process-local.h"
 
