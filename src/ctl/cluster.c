@@ -13,7 +13,6 @@
 #include "bulkhead/base/rand.h"
 #include "bulkhead/ipc/admin.h"
 #include "bulkhead/mesh/table.h"
-#include "usage.h"
 
 enum {
 	ANSWER_MS = 20000,     /* for a request that waits for the disk */

@@ -48,6 +48,13 @@ int shadow_run(const struct control_place *place, int argc, char **argv);
 /* argv[0] is "top". Returns the exit code. */
 int top_run(const struct control_place *place, int argc, char **argv);
 
+/* ---- usage.c: Usage errors of bulkheadctl and its subcommands. ---- */
+
+/* Names the running command and its usage text. Both must outlive their use. */
+void usage_set(const char *command, const char *text);
+/* Prints "COMMAND: " with `why` and `what`, then the usage text, and exits with EX_USAGE. */
+_Noreturn void die_usage(const char *why, const char *what);
+
 /* ---- verify.c: `bulkheadctl verify-backup`. ---- */
 
 /* argv[0] is the command's name. No server is contacted. Returns the exit code. */

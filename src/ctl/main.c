@@ -26,7 +26,6 @@
 #include "control.h"
 #include "options.h"
 #include "program.h"
-#include "usage.h"
 
 #ifndef PACKAGE_VERSION
 #define PACKAGE_VERSION "unversioned"

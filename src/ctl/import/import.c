@@ -13,7 +13,6 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/cmdline.h"
 #include "import/import-local.h"
-#include "usage.h"
 
 enum {
 	CLOSE_MS = 60000,

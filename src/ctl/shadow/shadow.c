@@ -21,7 +21,6 @@
 #include "bulkhead/base/num.h"
 #include "client.h"
 #include "shadow/shadow-local.h"
-#include "usage.h"
 
 enum { BUFFER_DEFAULT = 64 << 20, BUFFER_MIN = 64 << 10, OPEN_FILES_MAX = 1 << 20 };
 enum { ANSWER_MS = 10000 };
