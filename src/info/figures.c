@@ -1,10 +1,9 @@
 /* The parts of the figures table that need only shared memory, and their form in INFO. Other
  * processes write the pages meanwhile, so two figures need not be consistent with each other. */
-#include <inttypes.h>
-#include <string.h>
 #include <sys/sysinfo.h>
 
 #include "bulkhead/base/clock.h"
+#include "bulkhead/base/num.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/info/checkpoints.h"
 #include "bulkhead/ipc/searchpage.h"
@@ -12,14 +11,13 @@
 
 struct figure_group figures_begin(struct figures *list)
 {
+	list->sections = INFO_ALL_SECTIONS;
 	list->count = 0;
 	return (struct figure_group){ .list = list, .is_shown = true };
 }
 
 void figures_add(const struct figure_group *group, const struct figure *figure)
 {
-	if (!group->is_shown)
-		return;
 	BH_ASSERT(group->list->count < FIGURES_MAX);
 	struct figure *added = &group->list->figure[group->list->count++];
 
@@ -121,7 +119,8 @@ static uint64_t cross_shard_requests(const struct proxy_stats *p)
 
 /* ---- the parts of the table ---- */
 
-void figures_of_node(const struct node_view *node, const struct totals *t, struct figures *ret)
+void figures_of_node(const struct node_view *node, const struct totals *t, uint32_t sections,
+		     struct figures *ret)
 {
 	struct figure_group group = figures_begin(ret);
 	const struct settings *settings = node->settings;
@@ -136,6 +135,7 @@ void figures_of_node(const struct node_view *node, const struct totals *t, struc
 		settings->appendonly ? SHARD_SUM(lead_of(&page->log.end, &page->log.written)) : 0;
 	struct checkpoints saves;
 
+	ret->sections = sections;
 	checkpoints_look(node, &saves);
 #define NODE_FIGURES
 #include "bulkhead/info/figures.def"
@@ -182,9 +182,10 @@ void figures_of_peer(const struct figure_source *source, const struct mesh_peer_
 
 static void write_field(const struct figure *f, char separator, struct buf *out)
 {
-	const bool has_suffix = f->info[strlen(f->info) - 1] == '_';
-
-	buf_printf(out, "%s%s%c", f->info, has_suffix ? f->label_value : "", separator);
+	buf_append_str(out, f->info);
+	if (out->data[out->len - 1] == '_')
+		buf_append_str(out, f->label_value);
+	buf_append(out, &separator, 1);
 	switch (f->type) {
 	case FIGURE_TEXT: /* clients split a value at commas and equals signs */
 		for (const char *c = f->text; *c != '\0'; c++)
@@ -198,22 +199,23 @@ static void write_field(const struct figure *f, char separator, struct buf *out)
 		buf_printf(out, "%.6f", (double)f->number / 1e6);
 		break;
 	case FIGURE_SIZE:
-		buf_printf(out, "%" PRIu64, (uint64_t)f->number);
+		info_append_unsigned(out, (uint64_t)f->number);
 		break;
 	default:
-		buf_printf(out, "%" PRId64, f->number);
+		buf_reserve(out, NUM_I64_MAX);
+		out->len += num_format_i64(out->data + out->len, f->number);
 	}
 }
 
-void figures_write_lines(const struct figures *all, const char *section, struct buf *out)
+void figures_write_lines(const struct figures *all, enum info_section section, struct buf *out)
 {
 	char human[INFO_HUMAN_MAX];
 
 	for (const struct figure *f = all->figure; f < all->figure + all->count; f++) {
-		if (!f->info || strcmp(f->section, section) != 0)
+		if (f->section != section || !f->info)
 			continue;
 		write_field(f, ':', out);
-		buf_append_str(out, "\r\n");
+		buf_append(out, "\r\n", 2);
 		if (f->type == FIGURE_SIZE)
 			buf_printf(out, "%s_human:%s\r\n", f->info,
 				   info_human(human, (uint64_t)f->number));

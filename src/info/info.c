@@ -15,7 +15,8 @@
 #include "bulkhead/command/table.h"
 #include "sections.h"
 
-enum section_set { IN_DEFAULT = 1, IN_ALL = 2, IN_EVERYTHING = 4 };
+/* The sections in OF_NODE show rows of figures_of_node(). */
+enum section_set { IN_DEFAULT = 1, IN_ALL = 2, IN_EVERYTHING = 4, OF_NODE = 8 };
 
 static void write_figures(const struct info *info)
 {
@@ -23,32 +24,31 @@ static void write_figures(const struct info *info)
 }
 
 static const struct section {
-	const char *name, *heading;
+	const char *heading; /* NULL: none; otherwise also its name, in any case */
 	unsigned sets;
 	void (*write)(const struct info *info); /* NULL: only the caller knows its fields */
-} sections[] = {
-	{ "server", "Server", IN_DEFAULT | IN_ALL, info_server },
-	{ "clients", "Clients", IN_DEFAULT | IN_ALL, write_figures },
-	{ "memory", "Memory", IN_DEFAULT | IN_ALL, write_figures },
-	{ "persistence", "Persistence", IN_DEFAULT | IN_ALL, write_figures },
-	{ "stats", "Stats", IN_DEFAULT | IN_ALL, write_figures },
-	{ "replication", "Replication", IN_DEFAULT | IN_ALL, info_replication },
-	{ "cpu", "CPU", IN_DEFAULT | IN_ALL, write_figures },
-	{ "modules", "Modules", IN_DEFAULT, info_modules },
-	{ "commandstats", "Commandstats", IN_ALL, info_commandstats },
-	{ "errorstats", "Errorstats", IN_DEFAULT | IN_ALL, info_errorstats },
-	{ "latencystats", "Latencystats", IN_ALL, info_latencystats },
-	{ "cluster", "Cluster", IN_DEFAULT | IN_ALL, write_figures },
-	{ "keyspace", "Keyspace", IN_DEFAULT | IN_ALL, info_keyspace },
-	{ "search", "Search", IN_EVERYTHING, write_figures },
-	{ "bulkhead", "Bulkhead", IN_DEFAULT | IN_ALL, NULL },
+} sections[INFO_SECTIONS] = {
+	[INFO_SERVER] = { "Server", IN_DEFAULT | IN_ALL, info_server },
+	[INFO_CLIENTS] = { "Clients", IN_DEFAULT | IN_ALL | OF_NODE, write_figures },
+	[INFO_MEMORY] = { "Memory", IN_DEFAULT | IN_ALL | OF_NODE, write_figures },
+	[INFO_PERSISTENCE] = { "Persistence", IN_DEFAULT | IN_ALL | OF_NODE, write_figures },
+	[INFO_STATS] = { "Stats", IN_DEFAULT | IN_ALL | OF_NODE, write_figures },
+	[INFO_REPLICATION] = { "Replication", IN_DEFAULT | IN_ALL, info_replication },
+	[INFO_CPU] = { "CPU", IN_DEFAULT | IN_ALL | OF_NODE, write_figures },
+	[INFO_MODULES] = { "Modules", IN_DEFAULT, info_modules },
+	[INFO_COMMANDSTATS] = { "Commandstats", IN_ALL, info_commandstats },
+	[INFO_ERRORSTATS] = { "Errorstats", IN_DEFAULT | IN_ALL, info_errorstats },
+	[INFO_LATENCYSTATS] = { "Latencystats", IN_ALL, info_latencystats },
+	[INFO_CLUSTER] = { "Cluster", IN_DEFAULT | IN_ALL | OF_NODE, write_figures },
+	[INFO_KEYSPACE] = { "Keyspace", IN_DEFAULT | IN_ALL, info_keyspace },
+	[INFO_SEARCH] = { "Search", IN_EVERYTHING | OF_NODE, write_figures },
+	[INFO_BULKHEAD] = { "Bulkhead", IN_DEFAULT | IN_ALL | OF_NODE, NULL },
 };
-enum { SECTION_COUNT = sizeof(sections) / sizeof(sections[0]) };
 
 static uint32_t sections_in(unsigned set)
 {
 	uint32_t mask = 0;
-	for (unsigned i = 0; i < SECTION_COUNT; i++) {
+	for (unsigned i = 0; i < INFO_SECTIONS; i++) {
 		if (sections[i].sets & set)
 			mask |= 1u << i;
 	}
@@ -68,8 +68,8 @@ static uint32_t sections_named(const struct arg *arg)
 		return sections_in(IN_ALL);
 	if (is_named(arg, "everything"))
 		return sections_in(IN_DEFAULT | IN_ALL | IN_EVERYTHING);
-	for (unsigned i = 0; i < SECTION_COUNT; i++) {
-		if (is_named(arg, sections[i].name))
+	for (unsigned i = 0; i < INFO_SECTIONS; i++) {
+		if (sections[i].heading && is_named(arg, sections[i].heading))
 			return 1u << i;
 	}
 	return 0;
@@ -85,18 +85,21 @@ void info_write(const struct node_view *node, uint32_t argc, const struct arg *a
 	struct figures figures;
 	struct info info = { .out = out, .node = node, .t = &t, .figures = &figures };
 	totals_sum(node, &t);
-	figures_of_node(node, &t, &figures);
-	for (unsigned i = 0; i < SECTION_COUNT; i++) {
+	if (mask & sections_in(OF_NODE))
+		figures_of_node(node, &t, mask | (mask >> INFO_STATS & 1) << INFO_TLS, &figures);
+	for (unsigned i = 0; i < INFO_SECTIONS; i++) {
 		if (!(mask >> i & 1) || (!sections[i].write && !extend))
 			continue;
 		if (out->len)
 			buf_append_str(out, "\r\n");
-		buf_printf(out, "# %s\r\n", sections[i].heading);
-		info.section = sections[i].name;
+		buf_append(out, "# ", 2);
+		buf_append_str(out, sections[i].heading);
+		buf_append(out, "\r\n", 2);
+		info.section = i;
 		if (sections[i].write)
 			sections[i].write(&info);
 		if (extend)
-			extend(&info, sections[i].name);
+			extend(&info);
 	}
 }
 
@@ -116,5 +119,8 @@ void info_line(const struct info *info, const char *name, const char *fmt, ...)
 
 void info_number(const struct info *info, const char *name, uint64_t v)
 {
-	info_line(info, name, "%llu", (unsigned long long)v);
+	buf_append_str(info->out, name);
+	buf_append(info->out, ":", 1);
+	info_append_unsigned(info->out, v);
+	buf_append(info->out, "\r\n", 2);
 }

@@ -1,6 +1,7 @@
 /* Figures of INFO in the form people read. */
 #include <stdio.h>
 
+#include "bulkhead/base/num.h"
 #include "bulkhead/info/info.h"
 
 const char *info_human(char dst[INFO_HUMAN_MAX], uint64_t bytes)
@@ -18,6 +19,16 @@ const char *info_human(char dst[INFO_HUMAN_MAX], uint64_t bytes)
 	}
 	snprintf(dst, INFO_HUMAN_MAX, "%.2f%c", v, units[unit]);
 	return dst;
+}
+
+void info_append_unsigned(struct buf *out, uint64_t v)
+{
+	char digits[NUM_I64_MAX];
+
+	if (v > INT64_MAX)
+		buf_printf(out, "%llu", (unsigned long long)v);
+	else
+		buf_append(out, digits, num_format_i64(digits, (int64_t)v));
 }
 
 uint64_t info_percentile(const uint64_t buckets[LATENCY_BUCKETS], double p)

@@ -81,7 +81,7 @@ void reading_take(const struct node *node, struct reading *ret)
 		sum->blocked_clients -= node->proxy_page[i]->stats.blocked_clients;
 	}
 	health_evaluate(node, &ret->health);
-	figures_of_node(&ret->view, &ret->totals, &ret->figures);
+	figures_of_node(&ret->view, &ret->totals, INFO_ALL_SECTIONS, &ret->figures);
 	figures_of_supervisor(node, &ret->health, &ret->figures);
 }
 

@@ -9,6 +9,29 @@
 
 enum { FIGURES_MAX = 320 };
 
+/* The sections of INFO, in their order. A set of them has the bits 1 << section. */
+enum info_section {
+	INFO_NONE,
+	INFO_SERVER,
+	INFO_CLIENTS,
+	INFO_MEMORY,
+	INFO_PERSISTENCE,
+	INFO_STATS,
+	INFO_TLS, /* has no heading: proxies append it to INFO_STATS */
+	INFO_REPLICATION,
+	INFO_CPU,
+	INFO_MODULES,
+	INFO_COMMANDSTATS,
+	INFO_ERRORSTATS,
+	INFO_LATENCYSTATS,
+	INFO_CLUSTER,
+	INFO_KEYSPACE,
+	INFO_SEARCH,
+	INFO_BULKHEAD,
+	INFO_SECTIONS
+};
+#define INFO_ALL_SECTIONS UINT32_MAX
+
 /* The types of rows. A metric is a plain number, unless this says otherwise. */
 enum figure_type {
 	FIGURE_NUMBER,
@@ -24,7 +47,8 @@ enum figure_type {
 
 struct figure {
 	enum figure_type type;
-	const char *section, *object; /* of its GROUP */
+	enum info_section section; /* of its GROUP */
+	const char *object;        /* likewise */
 	union {
 		int64_t number;
 		double real;
@@ -36,6 +60,7 @@ struct figure {
 
 /* The rows that are shown, in the order of the table. */
 struct figures {
+	uint32_t sections; /* the set that was asked for */
 	unsigned count;
 	struct figure figure[FIGURES_MAX];
 };
@@ -48,7 +73,8 @@ struct figure_source {
 };
 
 /* Each replaces the contents of `ret`. */
-void figures_of_node(const struct node_view *node, const struct totals *t, struct figures *ret);
+void figures_of_node(const struct node_view *node, const struct totals *t, uint32_t sections,
+		     struct figures *ret);
 void figures_of_shard(const struct settings *settings, const struct shardpage *page,
 		      struct figures *ret);
 void figures_of_cluster(const struct figure_source *source, struct figures *ret);
@@ -56,7 +82,7 @@ void figures_of_peer(const struct figure_source *source, const struct mesh_peer_
 		     struct figures *ret);
 
 /* Appends a line "name:value" for each figure in a section of INFO. */
-void figures_write_lines(const struct figures *all, const char *section, struct buf *out);
+void figures_write_lines(const struct figures *all, enum info_section section, struct buf *out);
 /* Appends "name=value,name=value". */
 void figures_write_pairs(const struct figures *all, struct buf *out);
 
@@ -64,7 +90,8 @@ void figures_write_pairs(const struct figures *all, struct buf *out);
 
 struct figure_group {
 	struct figures *list;
-	const char *section, *object;
+	enum info_section section;
+	const char *object;
 	bool is_shown;
 };
 

@@ -11,15 +11,15 @@
 #include "report/info.h"
 #include "routing/quiet.h"
 
-static void extend(const struct info *info, const char *section)
+static void extend(const struct info *info)
 {
-	if (strcmp(section, "stats") == 0)
+	if (info->section == INFO_STATS)
 		info_tls(info);
-	else if (strcmp(section, "clients") == 0)
+	else if (info->section == INFO_CLIENTS)
 		quiet_wake_all(); /* workers count the blocking keys, for the next call */
-	else if (strcmp(section, "replication") == 0)
+	else if (info->section == INFO_REPLICATION)
 		info_peers(info);
-	else if (strcmp(section, "bulkhead") == 0)
+	else if (info->section == INFO_BULKHEAD)
 		info_bulkhead(info);
 }
 

@@ -65,7 +65,7 @@ void info_bulkhead(const struct info *i)
 	info_number(i, "proxies", proxy.page_count);
 	info_number(i, "this_proxy", proxy.slot);
 	info_number(i, "quarantined_requests", proxy.quarantine_count);
-	figures_write_lines(i->figures, "bulkhead", i->out);
+	figures_write_lines(i->figures, INFO_BULKHEAD, i->out);
 	write_pools(i);
 	for (unsigned k = 0; k < proxy.page_count; k++)
 		write_proxy(i, proxy.page_slot[k], &proxy.pages[k]->stats);
@@ -75,7 +75,7 @@ void info_bulkhead(const struct info *i)
 
 void info_tls(const struct info *info)
 {
-	figures_write_lines(info->figures, "tls", info->out);
+	figures_write_lines(info->figures, INFO_TLS, info->out);
 	if (proxy.settings.tls_port != 0)
 		info_line(info, "tls_server_cert_expires_in_seconds", "%lld",
 			  (long long)(proxy.tls_expiry_s - (int64_t)(proxy.now_ms / 1000)));

@@ -20,7 +20,7 @@ void info_peers(const struct info *i)
 		replica_totals_add(&status->totals, proxy.shards[s].page);
 	struct figures figures;
 	figures_of_cluster(&source, &figures);
-	figures_write_lines(&figures, "replication", i->out);
+	figures_write_lines(&figures, INFO_REPLICATION, i->out);
 	for (unsigned n = 0; n < status->mesh.peer_count; n++) {
 		figures_of_peer(&source, &status->mesh.peer[n], &figures);
 		buf_printf(i->out, "peer%u:", n);
