@@ -20,6 +20,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "bulkhead/base/buf.h"
 #include "bulkhead/base/logfile.h"
 #include "bulkhead/base/proctitle.h"
 
@@ -34,7 +35,8 @@ bool log_hides_user_data;
 static char log_ident[LOG_IDENT_MAX] = "bulkhead";
 static char log_role[LOG_IDENT_MAX] = "bulkhead";
 static int log_slot = -1;
-static bool is_journal, is_json;
+static bool is_journal, is_json, is_deferring;
+static struct buf deferred;       /* for each line: its level as a byte, and its terminated text */
 static const char *followed_path; /* NULL: standard error is never reopened here */
 static void (*_Atomic line_output)(const char *line, size_t len);
 
@@ -83,9 +85,18 @@ void log_set_level(enum log_level level)
 	log_threshold = level;
 }
 
+void log_defer(void)
+{
+	is_deferring = true;
+}
+
 void log_set_json(bool is_wanted)
 {
 	is_json = is_wanted;
+	is_deferring = false;
+	for (size_t at = 0; at < deferred.len; at += strlen(deferred.data + at + 1) + 2)
+		log_write((enum log_level)deferred.data[at], "%s", deferred.data + at + 1);
+	buf_free(&deferred);
 }
 
 void log_set_output(void (*output)(const char *line, size_t len))
@@ -235,6 +246,11 @@ void log_write(enum log_level level, const char *fmt, ...)
 		text[0] = '\0';
 	va_end(ap);
 
+	if (is_deferring && level < LOG_LEVEL_ERROR) {
+		buf_printf(&deferred, "%c%s%c", level, text, '\0');
+		errno = saved_errno;
+		return;
+	}
 	n = put_text(line, n, text);
 	line[n++] = '\n';
 	if (followed_path)

@@ -14,6 +14,7 @@
 #include "bulkhead/base/io.h"
 #include "bulkhead/base/lines.h"
 #include "bulkhead/base/log.h"
+#include "bulkhead/base/logfile.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/command/table.h"
@@ -288,9 +289,15 @@ static bool load(bool is_in_dir, struct settings *out, struct buf *users, struct
 {
 	struct settings s;
 	struct buf lines = { 0 };
+	const bool sets_log_format = !is_in_dir && options.mode == OPTIONS_RUN;
+
+	if (sets_log_format)
+		log_defer();
 	bool is_good = options_read(&s, &lines, errors);
 	const char *dir = is_in_dir ? NULL : s.dir;
 
+	if (sets_log_format)
+		log_set_json(s.log_format == LOG_FORMAT_JSON);
 	if (is_good) {
 		settings_resolve(&s);
 		ulimits_lower_maxclients(&s);

@@ -4,6 +4,7 @@ import errno
 import json
 import platform
 import re
+import resource
 import struct
 import subprocess
 import textwrap
@@ -36,6 +37,19 @@ def test_a_long_line_and_an_early_error_are_json():
                           capture_output=True, text=True, check=False, timeout=60)
     messages = [json.loads(line)["message"] for line in done.stderr.splitlines()]
     assert done.returncode == 66 and messages[0].endswith("\x01...")
+
+
+@pytest.mark.parametrize("source", ["option", "file"])
+def test_lines_about_the_settings_are_json(tmp_path, source):
+    """They arise before or while log-format is read. The invalid user ends the start after them."""
+    (tmp_path / "redis.conf").write_text("activerehashing yes\n" + ("log-format json\n" if source == "file" else ""))
+    done = subprocess.run([BIN / "bulkheadd", tmp_path / "redis.conf", "--dir", tmp_path, "--maxclients", "100000",
+                           "--user", "a", "nonsense", *(["--log-format", "json"] if source == "option" else [])],
+                          preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_NOFILE, (200, 200)),
+                          capture_output=True, text=True, check=False, timeout=60)
+    lines = [json.loads(line) for line in done.stderr.splitlines()]
+    assert done.returncode == 78 and [line["level"] for line in lines] == ["info", "warning", "error", "error"]
+    assert "no effect" in lines[0]["message"] and lines[1]["message"].startswith("maxclients is lowered")
 
 
 def test_the_programs_name_their_commit(make_cluster):

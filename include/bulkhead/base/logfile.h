@@ -14,6 +14,10 @@
 /* From now on, each line is a JSON object, or text again. */
 void log_set_json(bool is_wanted);
 
+/* Keeps lines other than errors back until log_set_json(). For the time in which a single thread
+ * reads the settings that name the format. */
+void log_defer(void);
+
 /* In a child of a supervisor that logs JSON, turns what is printed to stdout and stderr into log
  * lines of `role`. Otherwise it does nothing. For a program that usually speaks to a person. */
 void log_capture_stdio(const char *role);

@@ -13,7 +13,7 @@ enum options_mode { OPTIONS_RUN, OPTIONS_CHECK, OPTIONS_CHECK_UPGRADE };
  * option is fatal(EX_USAGE). Calls `on_upgrade_check` as soon as it finds that option. */
 enum options_mode options_parse(int argc, char *const *argv, void (*on_upgrade_check)(void));
 
-/* Reads the configuration. An invalid one is fatal(EX_CONFIG). */
+/* Reads the configuration and applies log-format. An invalid one is fatal(EX_CONFIG). */
 void options_load_first(struct node *node);
 /* Logs the settings that probably do not do what their author expects. */
 void options_warn(const struct node *node);
