@@ -374,7 +374,8 @@ bool shutdown_has_lagging_peer(const struct supervisor *sup);
 /* "bulkhead-worker" */
 const char *spawn_program_name(enum role role);
 
-/* Opens the node's programs. At start: fatal(EX_OSFILE) if the settings need a missing one. */
+/* Opens the node's programs. At start: fatal(EX_OSFILE) if one is missing that the roles need.
+ * services_open() does the same for the services that are wanted. */
 void spawn_locate(const struct node *node);
 
 /* Starts a process for service_spawn(). `pinned` is a descriptor of its program, or 0 for the

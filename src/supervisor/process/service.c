@@ -452,8 +452,11 @@ void services_install(const struct service_row all[SERVICES])
 
 void services_open(const struct node *node)
 {
-	for (enum service_id id = 0; id < SERVICES; id++)
+	for (enum service_id id = 0; id < SERVICES; id++) {
 		init(&kept[id], node, id);
+		if (is_kept(id) && rows[id].program && rows[id].calls->is_wanted(&kept[id].service))
+			programs_require(rows[id].program);
+	}
 	services_tick(node);
 }
 

@@ -18,9 +18,6 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/export.h"
-#include "bulkhead/ipc/monitor.h"
-#include "bulkhead/ipc/relay.h"
-#include "bulkhead/ipc/spans.h"
 
 #ifndef P_PIDFD
 #define P_PIDFD 3
@@ -45,12 +42,6 @@ void spawn_locate(const struct node *node)
 		programs_require(spawn_program_name(ROLE_GOSSIP));
 		programs_require("bulkhead-dialer");
 	}
-	if (node->settings.admin_port != 0 || node->settings.statsd_address[0] != '\0')
-		programs_require(MONITOR_PROGRAM);
-	if (node->settings.otlp_endpoint[0] != '\0')
-		programs_require(TRACER_PROGRAM);
-	if (node->settings.primary_port != 0)
-		programs_require(RELAY_PROGRAM);
 }
 
 /* What is sent to all processes of a name, or by a terminal, is meant for the supervisor: a role

@@ -58,9 +58,6 @@ static void require_creatable(const struct settings *s, const char *setting, con
 
 void upgrade_check_finish(struct supervisor *sup)
 {
-	static const char *const helpers[] = { "bulkhead-archiver", "bulkhead-escrow",
-					       "bulkhead-export", "bulkhead-migrate",
-					       "bulkhead-monitor" };
 	char value[SETTINGS_VALUE_MAX];
 
 	sup->node.loop = ev_loop_new(EVFLAG_AUTO | EVFLAG_NOENV);
@@ -69,8 +66,10 @@ void upgrade_check_finish(struct supervisor *sup)
 	require_creatable(&sup->node.settings, "logfile", sup->node.settings.logfile);
 	require_creatable(&sup->node.settings, "pidfile", sup->node.settings.pidfile);
 	spawn_locate(&sup->node);
-	for (size_t i = 0; i < sizeof(helpers) / sizeof(helpers[0]); i++)
-		programs_require(helpers[i]);
+	for (enum service_id id = 0; id < SERVICES; id++) {
+		if (service_row(id)->program)
+			programs_require(service_row(id)->program);
+	}
 	probe_role(sup, ROLE_WORKER, on_probed, 0);
 	probe_role(sup, ROLE_PROXY, on_probed, 0);
 	if (cluster_mode(&sup->node.settings).is_member)
