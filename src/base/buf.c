@@ -33,22 +33,27 @@ void buf_grow(struct buf *b, size_t n)
 	b->cap = cap;
 }
 
+void buf_wipe(struct buf *b)
+{
+	if (b->len > 0)
+		explicit_bzero(b->data, b->len);
+	buf_free(b);
+}
+
 void buf_append_str(struct buf *b, const char *s)
 {
 	buf_append(b, s, strlen(s));
 }
 
-void buf_printf(struct buf *b, const char *fmt, ...)
+void buf_vprintf(struct buf *b, const char *fmt, va_list ap)
 {
-	va_list ap, again;
+	va_list again;
 	size_t room;
 	int n;
 
-	va_start(ap, fmt);
 	va_copy(again, ap);
 	room = b->cap - b->len;
 	n = vsnprintf(room ? b->data + b->len : NULL, room, fmt, ap);
-	va_end(ap);
 	if (n < 0)
 		panic("buf_printf: format \"%s\" cannot be printed", fmt);
 	if ((size_t)n >= room) {
@@ -58,6 +63,15 @@ void buf_printf(struct buf *b, const char *fmt, ...)
 	}
 	va_end(again);
 	b->len += (size_t)n;
+}
+
+void buf_printf(struct buf *b, const char *fmt, ...)
+{
+	va_list ap;
+
+	va_start(ap, fmt);
+	buf_vprintf(b, fmt, ap);
+	va_end(ap);
 }
 
 void buf_consume(struct buf *b, size_t n)

@@ -4,13 +4,9 @@
 #include "bulkhead/base/edits.h"
 
 #include <string.h>
+#include <sys/param.h>
 
 enum { HEAD_BYTES = 4, MATCH_BYTES = 5, SHIFT_MAX = 32, COMPARED_AT_ONCE = 128 };
-
-static uint32_t lesser(uint32_t a, uint32_t b)
-{
-	return a < b ? a : b;
-}
 
 static void advance(struct arg *s, uint32_t len)
 {
@@ -52,7 +48,7 @@ static bool agree_after(struct arg from, struct arg to, struct edit e)
 /* The strings differ at their start. If they are equally long, nothing is likely to have moved. */
 static struct edit next_edit(struct arg from, struct arg to)
 {
-	for (uint32_t n = 1; from.len == to.len && n < lesser(from.len, UINT8_MAX); n++) {
+	for (uint32_t n = 1; from.len == to.len && n < MIN(from.len, UINT8_MAX); n++) {
 		if (agree_after(from, to, (struct edit){ n, n }))
 			return (struct edit){ n, n };
 	}
@@ -62,14 +58,13 @@ static struct edit next_edit(struct arg from, struct arg to)
 				return e;
 		}
 	}
-	return (struct edit){ lesser(from.len, UINT8_MAX), lesser(to.len, UINT8_MAX) };
+	return (struct edit){ MIN(from.len, UINT8_MAX), MIN(to.len, UINT8_MAX) };
 }
 
 uint32_t edits_find(struct arg from, struct arg to, uint8_t *script, uint32_t cap)
 {
 	for (uint32_t len = 0;;) {
-		const uint32_t kept =
-			edits_common_prefix(from.ptr, to.ptr, lesser(from.len, to.len));
+		const uint32_t kept = edits_common_prefix(from.ptr, to.ptr, MIN(from.len, to.len));
 		advance(&from, kept);
 		advance(&to, kept);
 		if (from.len == 0 && to.len == 0)

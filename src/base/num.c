@@ -375,3 +375,9 @@ bool num_parse_memory(const char *s, uint64_t *out)
 	}
 	return false;
 }
+
+int num_compare_u64(const void *a, const void *b)
+{
+	const uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
+	return (x > y) - (x < y);
+}

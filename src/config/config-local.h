@@ -3,6 +3,7 @@
 #define BULKHEAD_CONFIG_CONFIG_LOCAL_H
 
 #include "bulkhead/base/credentials.h"
+#include "bulkhead/base/log.h"
 #include "bulkhead/config/changes.h"
 #include "bulkhead/config/members.h"
 #include "bulkhead/config/start.h"
@@ -99,9 +100,8 @@ bool options_have_files(void);
 /* Returns the value of an environment variable at the start, or NULL if it was unset or empty. */
 const char *options_variable(const char *name);
 
-/* Each writes the lines to the log. */
-void options_log_errors(const struct buf *errors);
-void options_log_warnings(const struct buf *warnings);
+/* Writes the lines to the log. */
+void options_log_lines(enum log_level level, const struct buf *text);
 
 /* ---- config_files.c: reads and writes the configuration file and the ACL file ---- */
 

@@ -54,7 +54,7 @@ static void print_users(const struct file_job *t, const char *path, struct buf *
 
 	(void)io_read_file(path, ACL_TEXT_MAX, &old);
 	users_save_all(&t->settings, t->given.requirepass, &t->written_users, &old, out);
-	wipe_and_free(&old);
+	buf_wipe(&old);
 }
 
 /* A file that is missing or empty is written anew. */
@@ -97,7 +97,7 @@ static bool keep_edits(struct file_job *t, struct settings *written,
 			keep_user_edits(t, options_config_path(), &lines);
 	}
 	settings_wipe(&files);
-	wipe_and_free(&lines);
+	buf_wipe(&lines);
 	buf_free(&errors);
 	return fits;
 }
@@ -151,7 +151,7 @@ static void verify_given(struct file_job *t, const struct settings *before)
 		t->given.sources[id] = read.sources[id];
 	}
 	settings_wipe(&read);
-	wipe_and_free(&lines);
+	buf_wipe(&lines);
 	buf_free(&errors);
 }
 
@@ -170,7 +170,7 @@ static enum saved_users compare_users(struct file_job *t)
 		password_needs_saving(&t->written_users, &lines, t->given.requirepass);
 
 	settings_wipe(&scratch);
-	wipe_and_free(&lines);
+	buf_wipe(&lines);
 	buf_free(&given);
 	buf_free(&errors);
 	if (!is_same)
@@ -206,8 +206,8 @@ static bool save_password(struct file_job *t)
 	if (err != 0)
 		buf_printf(&t->error, "the settings are saved, but not the new password in %s: %s",
 			   path, strerror(-err));
-	wipe_and_free(&old);
-	wipe_and_free(&text);
+	buf_wipe(&old);
+	buf_wipe(&text);
 	buf_free(&given);
 	buf_free(&wanted);
 	return err == 0;

@@ -39,19 +39,10 @@ static const char *shown_value(const struct settings *s, enum settings_id id,
 	return MASK;
 }
 
-static bool values_differ(const struct settings *a, const struct settings *b, enum settings_id id)
-{
-	char text_a[SETTINGS_VALUE_MAX], text_b[SETTINGS_VALUE_MAX];
-
-	settings_get(a, id, text_a);
-	settings_get(b, id, text_b);
-	return strcmp(text_a, text_b) != 0;
-}
-
 /* Two automatic values count as the same. */
 static bool settings_differ(const struct settings *a, const struct settings *b, enum settings_id id)
 {
-	return !(a->is_auto[id] && b->is_auto[id]) && values_differ(a, b, id);
+	return !(a->is_auto[id] && b->is_auto[id]) && !settings_equal(a, b, id);
 }
 
 static const char *configured_source(const struct settings *s, enum settings_id id)
@@ -245,7 +236,7 @@ static void list_changes(const struct node *node, const struct config_preview *p
 	struct users_entry user;
 
 	for (enum settings_id id = 0; id < SETTINGS_COUNT; id++) {
-		if (values_differ(&node->settings, p->next, id))
+		if (!settings_equal(&node->settings, p->next, id))
 			buf_printf(out, "%s would change from '%s' to '%s'\n", settings_name(id),
 				   shown_value(&node->settings, id, old),
 				   shown_value(p->next, id, new));
@@ -291,7 +282,7 @@ void config_report_changes(const struct settings *old, const struct settings *ne
 	char scratch[SETTINGS_VALUE_MAX];
 
 	for (enum settings_id id = 0; id < SETTINGS_COUNT; id++) {
-		if (!values_differ(old, next, id))
+		if (settings_equal(old, next, id))
 			continue;
 		const char *value = shown_value(next, id, scratch);
 
@@ -327,7 +318,7 @@ void config_report_audit(const char *cause, const struct settings *old, const st
 	if (!next->audit_log[0])
 		return;
 	for (enum settings_id id = 0; id < SETTINGS_COUNT; id++) {
-		if (values_differ(old, next, id))
+		if (!settings_equal(old, next, id))
 			audit_change(cause, "setting", settings_name(id),
 				     strlen(settings_name(id)));
 	}

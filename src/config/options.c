@@ -1,6 +1,5 @@
 #include "config-local.h"
 
-#include <errno.h>
 #include <libgen.h>
 #include <limits.h>
 #include <stdio.h>
@@ -305,7 +304,7 @@ static bool load(bool is_in_dir, struct settings *out, struct buf *users, struct
 	}
 	if (is_good)
 		is_good = users_load(&s, options.config_path, &lines, dir, users, errors);
-	wipe_and_free(&lines);
+	buf_wipe(&lines);
 	if (is_good)
 		*out = s;
 	settings_wipe(&s);
@@ -322,7 +321,7 @@ void options_load_first(struct node *node)
 	struct buf errors = { 0 };
 
 	if (!load(false, &node->settings, &node->users, &errors)) {
-		options_log_errors(&errors);
+		options_log_lines(LOG_LEVEL_ERROR, &errors);
 		fatal(EX_CONFIG, "invalid configuration");
 	}
 	buf_free(&errors);
@@ -346,20 +345,11 @@ void options_warn(const struct node *node)
 	settings_warn_ineffective(NULL, s);
 }
 
-void options_log_errors(const struct buf *errors)
+void options_log_lines(enum log_level level, const struct buf *text)
 {
-	const char *at = errors->data;
+	const char *at = text->data;
 	struct text_line line;
 
-	while (at && lines_next(&at, errors->data + errors->len, &line))
-		log_error("%.*s", (int)line.len, line.start);
-}
-
-void options_log_warnings(const struct buf *warnings)
-{
-	const char *at = warnings->data;
-	struct text_line line;
-
-	while (at && lines_next(&at, warnings->data + warnings->len, &line))
-		log_warn("%.*s", (int)line.len, line.start);
+	while (at && lines_next(&at, text->data + text->len, &line))
+		log_at(level, "%.*s", (int)line.len, line.start);
 }

@@ -144,7 +144,7 @@ static bool has_text(const struct buf *text)
 	bool is_same = io_read_file(FILE_NAME, FILE_BYTES_MAX, &old) == 0 && old.len == text->len &&
 		       memcmp(old.data, text->data, old.len) == 0;
 
-	wipe_and_free(&old);
+	buf_wipe(&old);
 	return is_same;
 }
 
@@ -228,7 +228,7 @@ void overrides_save(const struct node *node)
 	replaced_bytes = text.len;
 	if (!is_upgrade || text.len == 0 || !has_text(&text))
 		state_file_take(&file, &text);
-	wipe_and_free(&text);
+	buf_wipe(&text);
 }
 
 void overrides_save_change(const struct node *node, const struct buf *patch)
@@ -242,7 +242,7 @@ void overrides_save_change(const struct node *node, const struct buf *patch)
 		state_file_append(&file, record.data, record.len);
 	else
 		overrides_save(node);
-	wipe_and_free(&record);
+	buf_wipe(&record);
 }
 
 void overrides_discard(const struct node *node)
@@ -415,7 +415,7 @@ static void apply(struct node *node, const struct side *base, const struct side 
 		in.base.users = in.running.users = in.files.users;
 	const bool is_resolved = config_resolve(&in, &out);
 
-	options_log_warnings(&out.warnings);
+	options_log_lines(LOG_LEVEL_WARN, &out.warnings);
 	if (!is_resolved)
 		fatal(EX_CONFIG, "cannot apply %s/" FILE_NAME ": %s", node->dir, out.error);
 	node->settings = out.settings;
@@ -450,7 +450,7 @@ void overrides_restore(struct node *node)
 	log_changes(node,
 		    fdstore_is_from_upgrade() ? "upgrade: kept" : "unclean shutdown: restored");
 	settings_apply_log_level(&node->settings);
-	wipe_and_free(&text);
+	buf_wipe(&text);
 	side_fini(&base);
 	side_fini(&running);
 }

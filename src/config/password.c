@@ -33,11 +33,6 @@ struct note {
 	struct digest saved, configured;
 };
 
-static struct arg arg_of(const char *text)
-{
-	return (struct arg){ (const uint8_t *)text, (uint32_t)strlen(text) };
-}
-
 static struct digest digest_of(const char *password)
 {
 	struct digest digest = { NO_PASSWORD };
@@ -64,7 +59,7 @@ struct match {
 /* Looks for a password of the default user by the beginning of its digest. */
 static struct match find_password(const struct buf *users, struct digest prefix)
 {
-	const struct arg name = arg_of("default");
+	const struct arg name = arg_of_text("default");
 	const struct users_line line = users_text_find(users, &name);
 	struct match m = { .digest = { NO_PASSWORD } };
 	struct acl_user u;
@@ -149,7 +144,7 @@ void password_put_note(const struct buf *users, const struct buf *lines, const c
 bool password_needs_saving(const struct buf *users, const struct buf *lines,
 			   const char *requirepass)
 {
-	const struct arg name = arg_of("default");
+	const struct arg name = arg_of_text("default");
 	const struct users_line line = users_text_find(users, &name);
 	struct note note;
 
@@ -172,7 +167,8 @@ static const char *replace_password(struct buf *users, struct digest prefix,
 	if (strcmp(old.digest.text, NO_PASSWORD) != 0)
 		snprintf(removal, sizeof(removal), "!%s", old.digest.text);
 	snprintf(addition, sizeof(addition), "#%s", new->text);
-	const struct arg name = arg_of("default"), rules[] = { arg_of(removal), arg_of(addition) };
+	const struct arg name = arg_of_text("default"),
+			 rules[] = { arg_of_text(removal), arg_of_text(addition) };
 
 	return users_set(users, &name, 2, rules, false);
 }

@@ -364,7 +364,7 @@ static void resolve_edits(const struct node *node, struct buf *patch)
 
 	if (!config_resolve(&in, &out))
 		users_file_refuse(out.error);
-	options_log_warnings(&out.warnings);
+	options_log_lines(LOG_LEVEL_WARN, &out.warnings);
 	users_copy(patch, &out.patch);
 	config_outcome_fini(&out);
 }

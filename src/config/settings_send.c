@@ -47,7 +47,7 @@ static int open_blob(const struct settings *s, unsigned roles, const char *mark,
 		buf_append(&text, users->data, users->len);
 	}
 	err = io_write_all(fd, text.data, text.len);
-	wipe_and_free(&text);
+	buf_wipe(&text);
 	/* It may hold a password: nobody opens it again through /proc. */
 	if (err == 0 && (fcntl(fd, F_ADD_SEALS, seals) != 0 || fchmod(fd, 0) != 0))
 		err = -errno;

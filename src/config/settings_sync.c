@@ -235,7 +235,7 @@ static void commit(void)
 		node->given_settings = next.given_settings;
 	if (is_of_files)
 		users_copy(&node->given_users, &next.given_users);
-	options_log_warnings(&next.warnings);
+	options_log_lines(LOG_LEVEL_WARN, &next.warnings);
 	node->settings = next.settings;
 	end_proposal(true);
 	settings_diff(&old, &node->settings, note_secret, &saves_all);
@@ -427,7 +427,7 @@ static bool end_on_errors(struct buf *errors)
 	const bool has_errors = errors->len > 0;
 
 	if (change->kind == CHANGE_RELOAD)
-		options_log_errors(errors);
+		options_log_lines(LOG_LEVEL_ERROR, errors);
 	buf_append(errors, "", 1);
 	if (has_errors)
 		end_reload(errors->data);

@@ -11,14 +11,6 @@
 #include "bulkhead/crdt/definition.h"
 #include "bulkhead/mesh/user_sources.h"
 
-/* Frees a text that may hold a secret. */
-static inline void wipe_and_free(struct buf *text)
-{
-	if (text->len > 0)
-		explicit_bzero(text->data, text->len);
-	buf_free(text);
-}
-
 /* ---- users.c ---- */
 
 /* The node's users as text: a line "user NAME RULES" for each (command/acl.h), sorted by name. This

@@ -1,6 +1,5 @@
 #include "users-local.h"
 
-#include <errno.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -519,8 +518,6 @@ bool users_load(struct settings *s, const char *source, const struct buf *lines,
 		if (why)
 			buf_append_str(errors, why);
 	}
-	if (text.len > 0)
-		explicit_bzero(text.data, text.len);
-	buf_free(&text);
+	buf_wipe(&text);
 	return errors->len == 0;
 }

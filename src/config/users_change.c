@@ -1,8 +1,6 @@
 /* Requests of proxies, which are less trusted: whatever the words are, what comes out are users. */
 #include "users-local.h"
 
-#include <string.h>
-
 #include "bulkhead/base/mem.h"
 #include "bulkhead/ipc/users.h"
 
@@ -14,11 +12,6 @@
 
 /* So that the replies of a batch fit in one message. */
 enum { BATCH_ERROR_MAX = USERS_REQUEST_MAX / USERS_BATCH_MAX - sizeof("-ERR \r\n") };
-
-static bool is_word(const struct arg *a, const char *word)
-{
-	return a->len == strlen(word) && memcmp(a->ptr, word, a->len) == 0;
-}
 
 /* The caller frees the result. */
 static struct arg *unpack(const void *words, size_t len, uint32_t *ret_count)
@@ -39,9 +32,9 @@ static const char *edit_users(const struct settings *s, uint32_t n, const struct
 	bool opens_channels = s->acl_pubsub_default == ACL_PUBSUB_ALLCHANNELS;
 	unsigned deleted = 0;
 
-	if (n >= 2 && is_word(words, "setuser"))
+	if (n >= 2 && arg_equals(words, "setuser"))
 		return users_edit_set(edit, &words[1], n - 2, words + 2, opens_channels);
-	if (n < 2 || !is_word(words, "deluser"))
+	if (n < 2 || !arg_equals(words, "deluser"))
 		return INVALID;
 	for (uint32_t i = 1; i < n; i++)
 		deleted += users_edit_delete(edit, &words[i]);
@@ -71,15 +64,15 @@ struct users_change users_change(const struct settings *s, const char *words, si
 	uint32_t n;
 	struct arg *args = unpack(words, len, &n);
 
-	if (n >= 2 && n <= 1 + USERS_BATCH_MAX && is_word(args, "batch")) {
+	if (n >= 2 && n <= 1 + USERS_BATCH_MAX && arg_equals(args, "batch")) {
 		for (uint32_t i = 1; i < n; i++)
 			edit_in_batch(s, &args[i], edit, reply);
-	} else if (n != 1 || (!is_word(args, "load") && !is_word(args, "save"))) {
+	} else if (n != 1 || (!arg_equals(args, "load") && !arg_equals(args, "save"))) {
 		result.error = edit_users(s, n, args, edit, reply);
 	} else if (!s->aclfile[0]) {
 		result.error = NO_ACL_FILE;
 	} else {
-		result.must_load = is_word(args, "load");
+		result.must_load = arg_equals(args, "load");
 		result.must_save = !result.must_load;
 	}
 	mem_free(args);

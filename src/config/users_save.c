@@ -54,8 +54,7 @@ static bool defines_default(const struct text_line *line)
 	const bool is_default = sscanf(text.data, "%5s %8s", keyword, name) == 2 &&
 				keyword[0] != '#' && strcmp(name, "default") == 0;
 
-	explicit_bzero(text.data, text.len);
-	buf_free(&text);
+	buf_wipe(&text);
 	return is_default;
 }
 

@@ -19,6 +19,7 @@
  */
 #include "users-local.h"
 
+#include "bulkhead/base/num.h"
 #include "bulkhead/command/acl_login.h"
 
 #define ORIGIN USERS_VERSION_ORIGIN
@@ -31,11 +32,6 @@ enum {
 	SALTS = 4096,      /* epochs, which take 16 ms */
 	REVOCATION_MS = 64 /* more than those */
 };
-
-static uint64_t larger(uint64_t a, uint64_t b)
-{
-	return a > b ? a : b;
-}
 
 uint64_t users_version_at(uint64_t time_ms)
 {
@@ -51,12 +47,12 @@ uint64_t users_version_epoch(uint64_t version)
 static uint64_t time_of(uint64_t version)
 {
 	return version >= FIRST_EPOCH ? (version - FIRST_EPOCH) >> MS_BITS
-				      : larger(version, ORIGIN) - ORIGIN;
+				      : num_max(version, ORIGIN) - ORIGIN;
 }
 
 uint64_t users_version_next_epoch(uint64_t version, uint64_t salt)
 {
-	return larger(users_version_epoch(version), users_version_at(time_of(version))) +
+	return num_max(users_version_epoch(version), users_version_at(time_of(version))) +
 	       ((1 + salt % SALTS) << EPOCH_BITS);
 }
 
@@ -69,12 +65,12 @@ uint64_t users_version_next(const struct user_change *c, enum user_sources sourc
 	/* A revocation must hold against the older changes of a member that is down. */
 	if ((c->is_deletion && !c->is_configured) ||
 	    (has_source && (is_new || acl_login_is_revoked(c->before, c->after))))
-		return users_version_at(larger(time_of(c->version) + REVOCATION_MS, now_ms));
+		return users_version_at(num_max(time_of(c->version) + REVOCATION_MS, now_ms));
 	if (c->is_default && c->after->is_on && c->after->has_nopass)
 		return next;
 	if (has_source || (c->precedes_cluster && !c->is_configured))
-		return larger(next, ORIGIN);
-	return larger(next, ORIGIN - now_ms);
+		return num_max(next, ORIGIN);
+	return num_max(next, ORIGIN - now_ms);
 }
 
 bool users_version_predates(uint64_t version, uint64_t own, uint64_t time_ms)

@@ -148,7 +148,7 @@ static unsigned keys_of_words(const struct command *cmd, uint32_t argc, const ch
 {
 	struct arg line[SPEC_ARGS_MAX];
 	for (unsigned i = 0; i < SPEC_ARGS_MAX; i++)
-		line[i] = (struct arg){ (const uint8_t *)word, (uint32_t)strlen(word) };
+		line[i] = arg_of_text(word);
 	int n = argc <= SPEC_ARGS_MAX ? command_keys(cmd, argc, line, keys, SPEC_KEYS_MAX) : 0;
 	return n < 0 ? 0 : n > SPEC_KEYS_MAX ? SPEC_KEYS_MAX : (unsigned)n;
 }

@@ -33,11 +33,6 @@ static uint64_t plus(uint64_t a, uint64_t b)
 	return a + b;
 }
 
-static uint64_t larger(uint64_t a, uint64_t b)
-{
-	return a > b ? a : b;
-}
-
 /* Combines `value`, an expression over `shard` and its `page`, for all shards. */
 #define OVER_SHARDS(combine, value) \
 	({ \
@@ -56,9 +51,9 @@ static uint64_t larger(uint64_t a, uint64_t b)
 		result; \
 	})
 #define SHARD_SUM(value) OVER_SHARDS(plus, value)
-#define SHARD_MAX(value) OVER_SHARDS(larger, value)
+#define SHARD_MAX(value) OVER_SHARDS(num_max, value)
 #define PROXY_SUM(member) OVER_PROXIES(plus, member)
-#define PROXY_MAX(member) OVER_PROXIES(larger, member)
+#define PROXY_MAX(member) OVER_PROXIES(num_max, member)
 #define SEARCH(member) (node->search ? node->search->member : 0)
 #define AGE(then_ms) gossip_age_ms((then_ms), source->now_ms) /* -1 for never */
 
@@ -66,13 +61,8 @@ static uint64_t larger(uint64_t a, uint64_t b)
 #define lead_of(ahead, behind) \
 	({ \
 		const uint64_t from = *(behind); \
-		larger(*(ahead), from) - from; \
+		num_max(*(ahead), from) - from; \
 	})
-
-static double ratio(uint64_t a, uint64_t b)
-{
-	return b ? (double)a / (double)b : 0;
-}
 
 static uint64_t system_memory(void)
 {
@@ -103,7 +93,7 @@ static int64_t last_save_s(const struct checkpoints *saves)
 
 static int64_t current_save_s(const struct checkpoints *saves)
 {
-	const uint64_t elapsed_ms = larger(clock_real_ms(), saves->begun_ms) - saves->begun_ms;
+	const uint64_t elapsed_ms = num_max(clock_real_ms(), saves->begun_ms) - saves->begun_ms;
 
 	return saves->begun_ms != 0 ? (int64_t)(elapsed_ms / 1000) : -1;
 }

@@ -4,12 +4,11 @@
  * A field that stands for something Bulkhead does not have is left out, unless monitoring tools ask
  * for it and a plain 0 or "ok" is the truth.
  */
+#include "bulkhead/command/arg.h"
 #include "bulkhead/info/info.h"
 
 #include <stdarg.h>
 #include <stdio.h>
-#include <string.h>
-#include <strings.h>
 
 #include "bulkhead/base/panic.h"
 #include "bulkhead/command/table.h"
@@ -55,21 +54,16 @@ static uint32_t sections_in(unsigned set)
 	return mask;
 }
 
-static bool is_named(const struct arg *arg, const char *name)
-{
-	return strlen(name) == arg->len && strncasecmp(name, (const char *)arg->ptr, arg->len) == 0;
-}
-
 static uint32_t sections_named(const struct arg *arg)
 {
-	if (is_named(arg, "default"))
+	if (arg_is(arg, "default"))
 		return sections_in(IN_DEFAULT);
-	if (is_named(arg, "all"))
+	if (arg_is(arg, "all"))
 		return sections_in(IN_ALL);
-	if (is_named(arg, "everything"))
+	if (arg_is(arg, "everything"))
 		return sections_in(IN_DEFAULT | IN_ALL | IN_EVERYTHING);
 	for (unsigned i = 0; i < INFO_SECTIONS; i++) {
-		if (sections[i].heading && is_named(arg, sections[i].heading))
+		if (sections[i].heading && arg_is(arg, sections[i].heading))
 			return 1u << i;
 	}
 	return 0;

@@ -51,11 +51,6 @@ void info_server(const struct info *i)
 	info_number(i, "io_threads_active", 0);
 }
 
-static double ratio(uint64_t a, uint64_t b)
-{
-	return b ? (double)a / (double)b : 0;
-}
-
 static long long seconds_since(uint64_t mono_ms)
 {
 	return mono_ms == 0 ? -1 : (long long)(clock_mono_ms() - mono_ms) / 1000;

@@ -34,4 +34,9 @@ struct peer_totals {
 };
 struct peer_totals info_peer_totals(const struct node_view *node);
 
+static inline double ratio(uint64_t a, uint64_t b)
+{
+	return b ? (double)a / (double)b : 0;
+}
+
 #endif

@@ -11,7 +11,6 @@
  * A reshard or another rewrite of the files ends a timeline. No worker runs meanwhile, so the old
  * one is completed up to one moment, and the new one begins with the state of that moment.
  */
-#include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>

@@ -192,8 +192,7 @@ static int send_master(const struct node *node, int fd)
 	if (err == 0 && s->tls_replication)
 		err = control_send(fd, 0, CONTROL_CREDENTIALS, NULL, 0, NULL, 0,
 				   node->certificates);
-	explicit_bzero(url.data, url.len);
-	buf_free(&url);
+	buf_wipe(&url);
 	return err;
 }
 

@@ -134,6 +134,8 @@ void escrow_reset(const struct node *node);
  * corrupt counts as used. */
 bool loader_wal_is_unused(int dir_fd);
 
+int loader_wal_sync_directory(int dir_fd);
+
 /* Durably marks the WAL as holding an incomplete load, and removes that mark. */
 int loader_wal_begin(int dir_fd);
 int loader_wal_commit(int dir_fd);

@@ -72,7 +72,7 @@ bool loader_wal_is_unused(int dir_fd)
 	return is_unused;
 }
 
-static int sync_wal_directory(int dir_fd)
+int loader_wal_sync_directory(int dir_fd)
 {
 	const int fd = openat(dir_fd, LOG_DIR, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	const int err = fd >= 0 && fsync(fd) == 0 ? 0 : -errno;
@@ -89,12 +89,12 @@ static int set_mark(int dir_fd, const char *path)
 	if (fd < 0)
 		return fd;
 	close(fd);
-	return sync_wal_directory(dir_fd);
+	return loader_wal_sync_directory(dir_fd);
 }
 
 static int clear_mark(int dir_fd, const char *path)
 {
-	return unlinkat(dir_fd, path, 0) == 0 ? sync_wal_directory(dir_fd) : -errno;
+	return unlinkat(dir_fd, path, 0) == 0 ? loader_wal_sync_directory(dir_fd) : -errno;
 }
 
 int loader_wal_begin(int dir_fd)
@@ -225,6 +225,6 @@ int loader_wal_roll_back(int dir_fd)
 	if (err == 0 && unlinkat(dir_fd, LOG_DIR "/" ESCROW_NAME, 0) != 0 && errno != ENOENT)
 		err = -errno;
 	if (err == 0)
-		err = sync_wal_directory(dir_fd);
+		err = loader_wal_sync_directory(dir_fd);
 	return err == 0 ? loader_wal_commit(dir_fd) : err;
 }

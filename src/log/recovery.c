@@ -208,10 +208,7 @@ bool wal_note_part(void *arg, const struct wal_view *frame)
 	found->last_key = frame->key;
 	if (frame->shards == 0)
 		return true;
-	if (found->count == found->cap) {
-		found->cap = found->cap * 2 + 64;
-		found->part = mem_realloc(found->part, found->cap * sizeof(*found->part));
-	}
+	MEM_MAKE_ROOM(found->part, found->count, found->cap, 64);
 	found->part[found->count++] = (struct log_part){ .begin = frame->lsn,
 							 .end = frame->lsn + frame->bytes,
 							 .key = frame->key,

@@ -130,7 +130,7 @@ static void put_word(struct decoder *d, struct arg word)
 
 static void put(struct decoder *d, const char *keyword)
 {
-	put_word(d, (struct arg){ (const uint8_t *)keyword, (uint32_t)strlen(keyword) });
+	put_word(d, arg_of_text(keyword));
 }
 
 static void put_option(struct decoder *d, const char *keyword, struct arg value)

@@ -413,10 +413,7 @@ void resp_parser_big_memory(struct resp_parser *p, void *memory)
 	BH_ASSERT(p->state == STATE_BIG_WANTED);
 	BH_ASSERT(memory != NULL);
 
-	if (p->big_count == p->bigs_cap) {
-		p->bigs_cap = p->bigs_cap ? p->bigs_cap * 2 : 1;
-		p->bigs = mem_realloc(p->bigs, p->bigs_cap * sizeof(*p->bigs));
-	}
+	MEM_MAKE_ROOM(p->bigs, p->big_count, p->bigs_cap, 1);
 	p->bigs[p->big_count++] = (struct resp_big){
 		.index = p->argc,
 		.len = p->big_len,

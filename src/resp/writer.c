@@ -5,7 +5,6 @@
 #include "bulkhead/resp/writer.h"
 
 #include <stdarg.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "bulkhead/base/buf.h"
@@ -13,7 +12,6 @@
 #include "bulkhead/base/panic.h"
 
 #define HEAD_BYTES_MAX 24 /* type, sign, 20 digits, CR LF */
-#define ERROR_FIRST_GUESS 256
 
 static const char digit_pairs[] = "00010203040506070809101112131415161718192021222324"
 				  "25262728293031323334353637383940414243444546474849"
@@ -147,26 +145,14 @@ void resp_write_error(struct buf *b, const char *text)
 
 void resp_write_errorf(struct buf *b, const char *fmt, ...)
 {
-	va_list ap, again;
-	size_t left;
-	int n;
+	va_list ap;
 
 	buf_append(b, "-", 1);
 	const size_t from = b->len;
 
 	va_start(ap, fmt);
-	va_copy(again, ap);
-	buf_reserve(b, ERROR_FIRST_GUESS);
-	left = b->cap - b->len;
-	n = vsnprintf(b->data + b->len, left, fmt, ap);
-	BH_ASSERT(n >= 0);
-	if ((size_t)n >= left) {
-		buf_reserve(b, (size_t)n + 1);
-		vsnprintf(b->data + b->len, (size_t)n + 1, fmt, again);
-	}
-	va_end(again);
+	buf_vprintf(b, fmt, ap);
 	va_end(ap);
-	b->len += (size_t)n;
 	end_error(b, from);
 }
 

@@ -173,7 +173,7 @@ static void add_value(struct outbuf *out, lua_State *L, int depth)
 	outbuf_add_byte(out, MSGPACK_NIL);
 }
 
-int cmsgpack_pack(lua_State *L)
+static int cmsgpack_pack(lua_State *L)
 {
 	struct outbuf out;
 	int arguments = lua_gettop(L);

@@ -27,7 +27,6 @@ enum cmsgpack_byte {
 	MSGPACK_FIXINT_NEGATIVE = 0xe0, /* and more: -32 to -1 */
 };
 
-int cmsgpack_pack(lua_State *L);
 int cmsgpack_unpack(lua_State *L);
 int cmsgpack_unpack_one(lua_State *L);
 int cmsgpack_unpack_limit(lua_State *L);

@@ -139,8 +139,6 @@ bool script_read_numkeys(struct exec *x, const char *not_int, uint32_t *ret);
  */
 bool script_prepare(struct exec *x, uint32_t flags, bool is_read_only);
 
-struct arg script_word(const char *word);
-
 /* library.c: pushes the function of the library, loading it if this state does not know it. Raises
  * errors. */
 void library_push_function(lua_State *L, const struct library *lib, const void *name, size_t len);

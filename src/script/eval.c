@@ -274,7 +274,7 @@ void script_run_load(struct exec *x)
 	if ((!is_kept && !heap_may_keep_code(x, sizeof(*t) + text->len)) ||
 	    !get_compiled(x, sha, text->ptr, text->len))
 		return;
-	const struct arg argv[] = { script_word("shard_script_put"), script_word("keep"), *text };
+	const struct arg argv[] = { arg_of_text("shard_script_put"), arg_of_text("keep"), *text };
 	if (!command_run_or_abort(x, COMMAND_shard_script_put, 3, argv))
 		return;
 	num_format_hex(name, sha, HASH_SHA1_SIZE);

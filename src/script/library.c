@@ -15,6 +15,7 @@
 #include <string.h>
 
 #include "bulkhead/base/clock.h"
+#include "bulkhead/command/arg.h"
 #include "bulkhead/command/run.h"
 #include "bulkhead/command/script_store.h"
 #include "bulkhead/resp/writer.h"
@@ -64,22 +65,11 @@ static void push_key(lua_State *L, const struct library *lib)
 
 /* ---- the globals of libraries ---- */
 
-static int refuse_write(lua_State *L)
-{
-	return luaL_error(L, "Attempt to modify a readonly table");
-}
-
-static int refuse_unknown(lua_State *L)
-{
-	const char *name = lua_type(L, 2) == LUA_TSTRING ? lua_tostring(L, 2) : "?";
-	return luaL_error(L, "Script attempted to access nonexistent global variable '%s'", name);
-}
-
 /* The table at the top: what it does not have is an error. */
 static void refuse_unknown_in(lua_State *L)
 {
 	lua_createtable(L, 0, 1);
-	lua_pushcfunction(L, refuse_unknown);
+	lua_pushcfunction(L, script_refuse_unknown_global);
 	lua_setfield(L, -2, "__index");
 	lua_setmetatable(L, -2);
 }
@@ -109,7 +99,7 @@ static void open(lua_State *L)
 	lua_newtable(L);
 	protect(L);
 	lua_getmetatable(L, -1);
-	lua_pushcfunction(L, refuse_write);
+	lua_pushcfunction(L, script_refuse_write);
 	lua_setfield(L, -2, "__newindex");
 	lua_pop(L, 1);
 	lua_rawsetp(L, LUA_REGISTRYINDEX, &globals_key);
@@ -428,16 +418,6 @@ void library_follow(const struct shard *sh)
 
 /* ---- FUNCTION LOAD ---- */
 
-struct arg script_word(const char *word)
-{
-	return (struct arg){ (const uint8_t *)word, (uint32_t)strlen(word) };
-}
-
-static bool is_word(const struct arg *a, const char *word)
-{
-	return a->len == strlen(word) && strncasecmp((const char *)a->ptr, word, a->len) == 0;
-}
-
 /* The name and the engine in the library's first line; false with the error answered. */
 static bool read_line(struct exec *x, const struct arg *code, struct script_line *line,
 		      uint32_t *skip)
@@ -558,7 +538,7 @@ static bool put(struct exec *x, const struct script_line *line, const struct arg
 	buf_append(&data, line->name, line->name_len);
 	buf_append(&data, code->ptr, code->len);
 	buf_append(&data, loading.functions.data, loading.functions.len);
-	const struct arg argv[] = { script_word("shard_function_put"),
+	const struct arg argv[] = { arg_of_text("shard_function_put"),
 				    { (const uint8_t *)&h, sizeof(h) },
 				    { (const uint8_t *)data.data, (uint32_t)data.len } };
 	bool is_done = command_run_or_abort(x, COMMAND_shard_function_put, 3, argv);
@@ -611,7 +591,7 @@ void script_run_function_load(struct exec *x)
 	if (!knows_names(x))
 		return;
 	for (; i + 1 < x->argc; i++) {
-		if (!is_word(&x->argv[i], "replace")) {
+		if (!arg_is(&x->argv[i], "replace")) {
 			exec_errorf(x, "ERR Unknown option given: %.*s",
 				    x->argv[i].len < 128 ? (int)x->argv[i].len : 128,
 				    (const char *)x->argv[i].ptr);
@@ -629,16 +609,16 @@ enum policy { POLICY_APPEND, POLICY_FLUSH, POLICY_REPLACE, POLICY_UNKNOWN };
 
 static enum policy policy_of(const struct exec *x)
 {
-	if (x->argc == 3 || is_word(&x->argv[3], "append"))
+	if (x->argc == 3 || arg_is(&x->argv[3], "append"))
 		return POLICY_APPEND;
-	if (is_word(&x->argv[3], "flush"))
+	if (arg_is(&x->argv[3], "flush"))
 		return POLICY_FLUSH;
-	return is_word(&x->argv[3], "replace") ? POLICY_REPLACE : POLICY_UNKNOWN;
+	return arg_is(&x->argv[3], "replace") ? POLICY_REPLACE : POLICY_UNKNOWN;
 }
 
 static bool flush_everywhere(struct exec *x)
 {
-	const struct arg argv[] = { script_word("function"), script_word("flush") };
+	const struct arg argv[] = { arg_of_text("function"), arg_of_text("flush") };
 	return command_run_or_abort(x, COMMAND_function_flush, 2, argv);
 }
 

@@ -129,11 +129,6 @@ static void flow_to(struct flow *f, uint32_t pc)
 
 /* ---- names ---- */
 
-static bool is_named(const struct arg *name, const char *word)
-{
-	return name->len == strlen(word) && memcmp(name->ptr, word, name->len) == 0;
-}
-
 static unsigned global_value(const struct arg *name)
 {
 	static const struct {
@@ -150,7 +145,7 @@ static unsigned global_value(const struct arg *name)
 		{ "type", V_OTHER },     { "xpcall", V_OTHER },   { "server", V_REDIS },
 	};
 	for (size_t i = 0; i < sizeof(globals) / sizeof(globals[0]); i++) {
-		if (is_named(name, globals[i].name))
+		if (arg_equals(name, globals[i].name))
 			return globals[i].value;
 	}
 	return V_CONFLICT;
@@ -168,7 +163,8 @@ static unsigned field_value(struct flow *f, unsigned table, unsigned operand)
 		if (table == V_GLOBALS)
 			v = global_value(name);
 		else if (table == V_REDIS)
-			v = is_named(name, "call") || is_named(name, "pcall") ? V_CALL : V_OTHER;
+			v = arg_equals(name, "call") || arg_equals(name, "pcall") ? V_CALL
+										  : V_OTHER;
 	}
 	require(f, v != V_CONFLICT);
 	return v;

@@ -17,7 +17,6 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <sysexits.h>
@@ -82,18 +81,6 @@ static void raise_open_files(void)
 		limit.rlim_cur = limit.rlim_max;
 	if (setrlimit(RLIMIT_NOFILE, &limit) != 0)
 		log_warn("cannot raise the open file limit: %m");
-}
-
-/* Without the privilege the score stays as it is; the unit file sets it too. */
-static void lower_oom_score(void)
-{
-	int fd = open("/proc/self/oom_score_adj", O_WRONLY | O_CLOEXEC);
-
-	if (fd < 0)
-		return;
-	if (dprintf(fd, "%d", OOM_SCORE_SUPERVISOR) < 0)
-		log_debug("oom_score_adj: %m");
-	close(fd);
 }
 
 /* --check and --check-upgrade. */
@@ -233,7 +220,7 @@ int main(int argc, char **argv, char **envp)
 	raise_open_files();
 	load_settings(sup, mode);
 	region_limit_stack();
-	lower_oom_score();
+	set_oom_score(OOM_SCORE_SUPERVISOR); /* the unit file sets it too */
 	create_node(sup);
 	hold_end();
 	programs_store();

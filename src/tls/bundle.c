@@ -4,7 +4,9 @@
 
 #include "tls-local.h"
 
-struct tls_config tls_config_from_bundle(const struct credentials *credentials, enum tls_mode mode)
+/* The configuration that a mapped bundle describes. Clients and peers verify the other end. */
+static struct tls_config tls_config_from_bundle(const struct credentials *credentials,
+						enum tls_mode mode)
 {
 	const struct credentials_options *options = credentials->options;
 	struct tls_config config = {

@@ -5,7 +5,6 @@
 #include <errno.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <sysexits.h>
 #include <unistd.h>
 
 #include "bulkhead/base/hash.h"
@@ -126,7 +125,7 @@ static void take_bell(struct worker *w, struct control_message *msg)
 	msg->fd = -1; /* kept */
 }
 
-void worker_apply_settings(struct worker *w)
+static void worker_apply_settings(struct worker *w)
 {
 	const struct settings *s = &w->settings;
 	struct shard *sh = &w->shard;

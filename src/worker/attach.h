@@ -9,7 +9,6 @@ void worker_read_control(struct worker *w);
 /* In the middle of a request that takes long: takes the messages without which no proxy could be
  * replaced. True: the worker is to stop. */
 bool worker_glance_at_control(struct worker *w);
-void worker_apply_settings(struct worker *w);
 /* Call regularly during a long start: new proxies and setting changes wait for every worker. */
 void worker_read_control_while_loading(struct worker *w);
 

@@ -7,15 +7,10 @@
 
 enum { STAGING_KEEP_BYTES = 1 << 20 };
 
-static void beat(void *context)
-{
-	crashpage_beat(((struct worker *)context)->crash);
-}
-
 static void apply(struct worker *w)
 {
 	uint64_t bytes = w->page->round.bytes;
-	round_apply(w->replication.replica, &w->replication.out, beat);
+	round_apply(w->replication.replica, &w->replication.out, worker_beat);
 	replication_send(w);
 	w->hold.cut_position = w->page->replica.end;
 	upkeep_look_at_pause(w); /* the round may have moved the fence */

@@ -8,11 +8,8 @@
  * doorbell. While requests keep coming it looks at its descriptors only now and then, because that
  * costs a system call.
  */
-#include <errno.h>
 #include <signal.h>
-#include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sysexits.h>
 #include <time.h>
 #include <unistd.h>
@@ -199,11 +196,6 @@ static void run(struct worker *w)
 	}
 }
 
-static void beat(void *arg)
-{
-	crashpage_beat(((struct worker *)arg)->crash);
-}
-
 int main(int argc, char **argv, char **envp)
 {
 	static struct worker w;
@@ -227,7 +219,7 @@ int main(int argc, char **argv, char **envp)
 	placed_install(&w, upkeep_publish_memory);
 	receive_everything(&w);
 	w.started_us = clock_mono_ns() / 1000;
-	digest_set_progress(beat, &w);
+	digest_set_progress(worker_beat, &w);
 	ownership_start(&w);
 	start(&w);
 	run(&w);

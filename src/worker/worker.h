@@ -222,4 +222,15 @@ struct worker {
 	struct worker_hooks hooks;
 };
 
+static inline const struct shardpage *worker_page_of(const struct worker *w, unsigned shard)
+{
+	return shard == w->index ? w->page : w->peers[shard].page;
+}
+
+/* A sign of life during long work, as a callback whose argument is the worker. */
+static inline void worker_beat(void *arg)
+{
+	crashpage_beat(((struct worker *)arg)->crash);
+}
+
 #endif

@@ -7,6 +7,7 @@
 #ifndef BULKHEAD_BASE_BUF_H
 #define BULKHEAD_BASE_BUF_H
 
+#include <stdarg.h>
 #include <stddef.h>
 #include <string.h>
 
@@ -24,6 +25,9 @@ void buf_init(struct buf *b);
 
 /* Frees the memory; the buffer is empty and usable again. */
 void buf_free(struct buf *b);
+
+/* The same for bytes that may hold a secret: overwrites them first. */
+void buf_wipe(struct buf *b);
 
 /* The slow half of buf_reserve(). */
 void buf_grow(struct buf *b, size_t n) __attribute__((noinline));
@@ -50,6 +54,7 @@ void buf_append_str(struct buf *b, const char *s);
 
 /* Appends formatted text without a terminator. The arguments must not lie inside the buffer. */
 void buf_printf(struct buf *b, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+void buf_vprintf(struct buf *b, const char *fmt, va_list ap) __attribute__((format(printf, 2, 0)));
 
 /*
  * Drops the first `n` bytes (n <= len) and moves the rest to the front, so the cost is the bytes

@@ -20,6 +20,16 @@ void *mem_calloc(size_t n, size_t size) __attribute__((malloc, returns_nonnull, 
 /* Resizes block `p` (NULL: allocates) to `n` bytes; the old pointer is dead afterwards. */
 void *mem_realloc(void *p, size_t n) __attribute__((returns_nonnull, alloc_size(2)));
 
+/* Makes room for one more element in the array `at`, in which `count` of `cap` are in use. The
+ * capacity starts at `first` and doubles. */
+#define MEM_MAKE_ROOM(at, count, cap, first) \
+	do { \
+		if (__builtin_expect((count) == (cap), 0)) { \
+			(cap) = (cap) != 0 ? 2 * (cap) : (first); \
+			(at) = mem_realloc((at), (cap) * sizeof(*(at))); \
+		} \
+	} while (0)
+
 /* Returns a copy of the string `s`, which the caller owns. */
 char *mem_strdup(const char *s) __attribute__((malloc, returns_nonnull));
 

@@ -66,4 +66,18 @@ size_t num_format_double(char dst[NUM_DOUBLE_MAX], double v);
  */
 bool num_parse_memory(const char *s, uint64_t *out);
 
+/* For qsort() and bsearch() on uint64_t. */
+int num_compare_u64(const void *a, const void *b);
+
+/* Unlike MIN() and MAX(), these read each argument once, which shared memory requires. */
+static inline uint64_t num_min(uint64_t a, uint64_t b)
+{
+	return a < b ? a : b;
+}
+
+static inline uint64_t num_max(uint64_t a, uint64_t b)
+{
+	return a > b ? a : b;
+}
+
 #endif

@@ -301,9 +301,6 @@ struct settings_version {
 /* Returns the parts of reported-redis-version. The major one is 0 if it has another form. */
 struct settings_version settings_redis_version(const struct settings *s);
 
-/* The least node-memory with which the roles of this configuration can work. */
-uint64_t settings_node_memory_min(const struct settings *s);
-
 /* Overwrites the struct, so that its secrets do not stay in memory. */
 void settings_wipe(struct settings *s);
 
@@ -434,5 +431,8 @@ static inline unsigned settings_min_replicas(const struct settings *s)
 
 /* Writes a part of `bulkheadd --help`. It depends on the table only, not on the machine. */
 void settings_print_help(FILE *out);
+
+/* Tells whether two sets hold the same value. */
+bool settings_equal(const struct settings *a, const struct settings *b, enum settings_id id);
 
 #endif

@@ -7,8 +7,6 @@
 
 #define ERR_SCRIPT_TOO_LONG "ERR script too long: at most 16 MiB"
 
-/* Proxies take no text for known any more: some were removed, or may be. */
-void scripts_have_changed(struct exec *x);
 /* 40 hex digits in any case. False: it is something else. */
 bool script_sha_parse(const struct arg *a, uint8_t ret[HASH_SHA1_SIZE]);
 

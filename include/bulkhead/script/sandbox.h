@@ -58,4 +58,8 @@ int script_sandbox_load(lua_State *L, const char *text, size_t len, const char *
 /* Starts the sequence of math.random() anew from `seed`, as math.randomseed() does. */
 void script_sandbox_seed(lua_State *L, unsigned seed);
 
+/* The metamethods __newindex of a read-only table, and __index of the globals. Both raise. */
+int script_refuse_write(lua_State *L);
+int script_refuse_unknown_global(lua_State *L);
+
 #endif

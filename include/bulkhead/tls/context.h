@@ -60,9 +60,6 @@ size_t tls_memory_used(void);
  * Takes a few milliseconds; with a secret about 20. */
 struct tls_context *tls_context_create(const struct tls_config *config, char error[TLS_ERROR_MAX]);
 
-/* The configuration that a mapped bundle describes. Clients and peers verify the other end. */
-struct tls_config tls_config_from_bundle(const struct credentials *credentials, enum tls_mode mode);
-
 /* tls_init(), then a context from the descriptor of a bundle, which stays the caller's. */
 struct tls_context *tls_context_from_bundle(int fd, enum tls_mode mode, char error[TLS_ERROR_MAX]);
 

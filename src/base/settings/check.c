@@ -17,7 +17,8 @@
 #define SUPERVISOR_BYTES (2 * MIB)
 #define ROLE_BYTES (4 * MIB)
 
-uint64_t settings_node_memory_min(const struct settings *s)
+/* The least node-memory with which the roles of this configuration can work. */
+static uint64_t settings_node_memory_min(const struct settings *s)
 {
 	return SUPERVISOR_BYTES + ((uint64_t)s->shards + (uint64_t)s->proxies) * ROLE_BYTES;
 }

@@ -156,7 +156,7 @@ static void apply_variable(struct settings *s, const struct variable *v, const c
 		settings_note_secret_file(s, path);
 	if (v->directive.id >= 0) /* also if its value is refused */
 		s->sources[v->directive.id] |= SETTING_FROM_ENVIRONMENT;
-	settings_wipe_buf(&text);
+	buf_wipe(&text);
 }
 
 bool settings_apply_environment(struct settings *s, char *const *variables, const char *dir,

@@ -14,7 +14,6 @@
 #include "settings-local.h"
 
 #include <ini.h>
-#include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -347,13 +346,6 @@ bool settings_read_file(const char *path, struct buf *text, char reason[SETTINGS
 	return !cause || settings_refuse(reason, "cannot be read: %s", cause);
 }
 
-void settings_wipe_buf(struct buf *text)
-{
-	if (text->len > 0)
-		explicit_bzero(text->data, text->len);
-	buf_free(text);
-}
-
 bool settings_parse_file(struct settings *s, const char *path, struct buf *users,
 			 struct buf *errors)
 {
@@ -373,7 +365,7 @@ bool settings_parse_file(struct settings *s, const char *path, struct buf *users
 		/* Otherwise the archiver would take the region from its environment. */
 		s->is_given[SETTING_ID_archive_region] |= p.line_of[SETTING_ID_archive_region] != 0;
 	}
-	settings_wipe_buf(&text);
+	buf_wipe(&text);
 	return is_good;
 }
 

@@ -160,7 +160,7 @@ static void take_user(struct settings_parse *p, const struct option *o)
 		settings_report(p, "--user: %s", why);
 	else
 		settings_redis_user(p, &line);
-	settings_wipe_buf(&line.text);
+	buf_wipe(&line.text);
 }
 
 /* --user and --include, which errors call by their position. */
@@ -212,7 +212,7 @@ int settings_apply_option(struct settings *s, const struct settings_option_scope
 	taken = read_words(&o, argc, argv, i, reason);
 	if (taken > 0 && s && !apply(s, scope, &o, argv, i, reason))
 		taken = -1;
-	settings_wipe_buf(&o.words.text);
+	buf_wipe(&o.words.text);
 	return taken;
 }
 

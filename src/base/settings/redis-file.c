@@ -97,7 +97,7 @@ const char *settings_split_words(const struct text_line *line, struct settings_w
 		buf_append(&w->text, "", 1);
 		w->count++;
 	}
-	settings_wipe_buf(&copy);
+	buf_wipe(&copy);
 	return found == INLINE_UNBALANCED ? "unbalanced quotes" : why;
 }
 
@@ -138,7 +138,7 @@ static void include_file(struct redis_parse *r, const char *path)
 		p->line = line;
 		r->depth--;
 	}
-	settings_wipe_buf(&text);
+	buf_wipe(&text);
 }
 
 /* As in Redis, a directory that does not exist is like an empty one. */
@@ -318,7 +318,7 @@ static void parse_lines(struct redis_parse *r, const char *text, size_t len)
 			settings_report(r->p, "%s", why);
 		else
 			take_words(r, &w);
-		settings_wipe_buf(&w.text);
+		buf_wipe(&w.text);
 	}
 }
 

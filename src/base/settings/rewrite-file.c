@@ -85,9 +85,7 @@ static bool rewrite(const struct settings *s, const struct buf *users, const str
 	if (is_good && users && !settings_rewrite_users(users, &rest, text))
 		is_good = settings_refuse(reason, "a user's rules are too long for a line of a "
 						  "configuration file: use an ACL file (aclfile)");
-	if (rest.len > 0)
-		explicit_bzero(rest.data, rest.len);
-	buf_free(&rest);
+	buf_wipe(&rest);
 	return is_good;
 }
 
@@ -121,11 +119,7 @@ bool settings_rewrite_file(const struct settings *s, const struct buf *users, co
 		error = replace_file(real, &text, users || has_any_secret(s));
 	if (error != 0)
 		is_good = settings_refuse(reason, "%.256s: %s", path, strerror(-error));
-	if (old.len > 0)
-		explicit_bzero(old.data, old.len);
-	if (text.len > 0)
-		explicit_bzero(text.data, text.len);
-	buf_free(&old);
-	buf_free(&text);
+	buf_wipe(&old);
+	buf_wipe(&text);
 	return is_good;
 }

@@ -143,7 +143,7 @@ static bool find_changes(struct rewrite *rw, const char *path, const struct buf 
 	for (int id = 0; id < SETTINGS_COUNT; id++)
 		rw->is_changed[id] = !settings_mean_the_same(rw->s, &file, (enum settings_id)id);
 	settings_wipe(&file);
-	settings_wipe_buf(&users);
+	buf_wipe(&users);
 	buf_free(&errors);
 	return is_good;
 }

@@ -238,7 +238,7 @@ static void each_directive(struct sentinel_parse *r, const struct buf *text,
 			settings_report(&r->p, "%s", why);
 		else
 			take(r, &d);
-		settings_wipe_buf(&w.text);
+		buf_wipe(&w.text);
 	}
 }
 
@@ -304,7 +304,7 @@ bool settings_apply_sentinel_file(struct settings *s, const char *dir, struct bu
 		take_file(&r, &text);
 	if (r.has_password)
 		settings_note_secret_file(s, path);
-	settings_wipe_buf(&text);
+	buf_wipe(&text);
 	buf_free(&r.unused);
 	return errors->len == errors_before;
 }

@@ -101,9 +101,6 @@ size_t settings_notify_format(const struct settings_row *row, const void *field,
 bool settings_refuse(char reason[SETTINGS_REASON_MAX], const char *fmt, ...)
 	__attribute__((format(printf, 2, 3)));
 
-/* Tells whether two sets hold the same value. */
-bool settings_equal(const struct settings *a, const struct settings *b, enum settings_id id);
-
 /* The default of `save`, and the one that Redis has. */
 #define SAVE_WITHOUT_WAL "without-wal"
 #define REDIS_SAVE_POINTS "3600 1 300 100 60 10000"
@@ -150,8 +147,6 @@ bool settings_read_file(const char *path, struct buf *text, char reason[SETTINGS
 bool settings_has_secret(const struct settings *s, int id);
 /* Adds the path to s->secret_files, if it fits and is not there. */
 void settings_note_secret_file(struct settings *s, const char *path);
-/* Overwrites and frees text that may hold a secret. */
-void settings_wipe_buf(struct buf *text);
 
 /* directives.c: what a name in redis.conf or on the command line stands for. */
 struct settings_directive {

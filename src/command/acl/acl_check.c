@@ -145,14 +145,14 @@ static enum acl_verdict ask_about_sort(const struct acl_user *u, const struct li
 	}
 	for (uint32_t i = 2; i + 1 < l->argc; i++) {
 		const struct arg *a = &l->argv[i], *value = &l->argv[i + 1];
-		bool is_by = acl_arg_is(a, "by");
+		bool is_by = arg_is(a, "by");
 		if (is_by && value->len > 0 && memchr(value->ptr, '*', value->len))
 			return ACL_DENIED_SORT_BY;
-		if (acl_arg_is(a, "get"))
+		if (arg_is(a, "get"))
 			return ACL_DENIED_SORT_GET;
-		if (is_by || acl_arg_is(a, "store"))
+		if (is_by || arg_is(a, "store"))
 			i++;
-		else if (acl_arg_is(a, "limit"))
+		else if (arg_is(a, "limit"))
 			i += 2;
 	}
 	return ACL_ALLOWED;
@@ -163,7 +163,7 @@ static enum acl_verdict ask_about_sort(const struct acl_user *u, const struct li
 static bool is_like_config_set(const struct command *cmd, uint32_t argc, const struct arg *argv)
 {
 	return cmd->id == COMMAND_crdt_import ||
-	       (cmd->id == COMMAND_ft_config && argc > 1 && acl_arg_is(&argv[1], "set"));
+	       (cmd->id == COMMAND_ft_config && argc > 1 && arg_is(&argv[1], "set"));
 }
 
 enum acl_verdict acl_check(const struct acl_user *u, const struct command *cmd, uint32_t argc,

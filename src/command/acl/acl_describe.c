@@ -1,5 +1,4 @@
 /* Users as ACL LIST and ACL GETUSER show them, which is also how they are stored and sent. */
-#include <string.h>
 
 #include "acl/acl_local.h"
 

@@ -6,14 +6,9 @@
 #include <strings.h>
 
 #include "bulkhead/command/acl.h"
+#include "bulkhead/command/arg.h"
 
 #define ACL_UNKNOWN_COMMAND "Unknown command or category name in ACL"
-
-/* In any case of its letters. */
-static inline bool acl_arg_is(const struct arg *a, const char *word)
-{
-	return a->len == strlen(word) && strncasecmp((const char *)a->ptr, word, a->len) == 0;
-}
 
 /* "+get", "-@read", "+select|0"; NULL, or Redis' reason against it. */
 const char *acl_rule_apply(struct acl_selector *s, const char *rule, size_t len);

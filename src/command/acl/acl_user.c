@@ -120,17 +120,17 @@ static const char *apply_to_selector(struct acl_selector *s, const struct arg *a
 	const char *rule = (const char *)a->ptr;
 	if (!acl_is_word(a->ptr, a->len))
 		return SYNTAX;
-	if (acl_arg_is(a, "allkeys") || acl_arg_is(a, "~*"))
+	if (arg_is(a, "allkeys") || arg_is(a, "~*"))
 		forget_patterns(&s->keys, true);
-	else if (acl_arg_is(a, "resetkeys"))
+	else if (arg_is(a, "resetkeys"))
 		forget_patterns(&s->keys, false);
-	else if (acl_arg_is(a, "allchannels") || acl_arg_is(a, "&*"))
+	else if (arg_is(a, "allchannels") || arg_is(a, "&*"))
 		forget_patterns(&s->channels, true);
-	else if (acl_arg_is(a, "resetchannels"))
+	else if (arg_is(a, "resetchannels"))
 		forget_patterns(&s->channels, false);
-	else if (acl_arg_is(a, "allcommands"))
+	else if (arg_is(a, "allcommands"))
 		acl_rules_begin(s, true);
-	else if (acl_arg_is(a, "nocommands"))
+	else if (arg_is(a, "nocommands"))
 		acl_rules_begin(s, false);
 	else if (a->len > 0 && (*rule == '~' || *rule == '%'))
 		return apply_key(s, rule, a->len);
@@ -138,7 +138,7 @@ static const char *apply_to_selector(struct acl_selector *s, const struct arg *a
 		return apply_channel(s, rule, a->len);
 	else if (a->len > 0 && (*rule == '+' || *rule == '-'))
 		return acl_rule_apply(s, rule, a->len);
-	else if (!acl_arg_is(a, "alldbs")) /* Valkey's; here every user has all databases */
+	else if (!arg_is(a, "alldbs")) /* Valkey's; here every user has all databases */
 		return SYNTAX;
 	return NULL;
 }
@@ -288,15 +288,15 @@ static void reset(struct acl_user *u, bool opens_channels)
 static const char *apply(struct acl_user *u, const struct arg *a, bool opens_channels)
 {
 	char first = a->len > 0 ? (char)a->ptr[0] : 0;
-	if (acl_arg_is(a, "on") || acl_arg_is(a, "off"))
-		u->is_on = acl_arg_is(a, "on");
-	else if (acl_arg_is(a, "nopass") || acl_arg_is(a, "resetpass"))
-		forget_passwords(u, acl_arg_is(a, "nopass"));
-	else if (acl_arg_is(a, "sanitize-payload") || acl_arg_is(a, "skip-sanitize-payload"))
-		u->skips_sanitize = acl_arg_is(a, "skip-sanitize-payload");
-	else if (acl_arg_is(a, "clearselectors"))
+	if (arg_is(a, "on") || arg_is(a, "off"))
+		u->is_on = arg_is(a, "on");
+	else if (arg_is(a, "nopass") || arg_is(a, "resetpass"))
+		forget_passwords(u, arg_is(a, "nopass"));
+	else if (arg_is(a, "sanitize-payload") || arg_is(a, "skip-sanitize-payload"))
+		u->skips_sanitize = arg_is(a, "skip-sanitize-payload");
+	else if (arg_is(a, "clearselectors"))
 		clear_selectors(u);
-	else if (acl_arg_is(a, "reset"))
+	else if (arg_is(a, "reset"))
 		reset(u, opens_channels);
 	else if (first == '>' || first == '<' || first == '#' || first == '!')
 		return apply_password(u, a);

@@ -51,8 +51,6 @@ bool exec_is_own(const struct exec *x, const struct key *k);
  * nothing any more. */
 bool exec_ship(struct exec *x, const struct key *k, uint16_t command, uint32_t argc,
 	       const struct arg *argv, struct buf *reply);
-/* A word as an argument. */
-struct arg exec_word(const char *word);
 struct arg exec_key_arg(const struct key *k);
 /* value_bytes(), wherever the entry lies. */
 uint64_t exec_value_bytes(const struct exec *x, const struct entry *e, uint64_t samples);
@@ -96,8 +94,6 @@ bool exec_may_hold_string(struct exec *x, uint64_t len);
 bool exec_reply_string(struct exec *x, const struct entry *e);
 /* The same answer for other replies with `len` bytes more. */
 bool exec_may_reply(struct exec *x, uint64_t len);
-/* Returns the same, but leaves the reply's contents as they are. */
-bool exec_reserve_reply(struct exec *x, uint64_t len);
 /* Like these two, for a stored element. The first one that a command removes needs no room. */
 bool exec_may_reply_element(struct exec *x, uint64_t len);
 bool exec_reserve_element(struct exec *x, uint64_t len);
@@ -114,5 +110,11 @@ static inline void exec_notify(const struct exec *x, const struct key *k, unsign
 bool exec_expiry(int64_t value, bool in_seconds, int64_t base_ms, int64_t *ret_ms);
 /* Answers "ERR invalid expire time in 'NAME' command". */
 void exec_error_expiry(struct exec *x);
+
+/* Returns the shard that has the key or channel. */
+static inline unsigned exec_owner(const struct exec *x, const void *name, uint32_t len)
+{
+	return partition_shard(key_partition(name, len), x->shards);
+}
 
 #endif

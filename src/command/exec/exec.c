@@ -231,7 +231,7 @@ static bool has_expired_part(const struct entry *e, uint64_t now_ms)
 /* Not deferred: a later lookup would then move the entry under its reader. */
 static bool expire_foreign(struct exec *x, const struct key *k)
 {
-	const struct arg argv[] = { exec_word("shard_expire"), exec_key_arg(k) };
+	const struct arg argv[] = { arg_of_text("shard_expire"), exec_key_arg(k) };
 	struct buf reply = { 0 };
 	bool is_done = exec_ship(x, k, COMMAND_shard_expire, 2, argv, &reply);
 	buf_free(&reply);
@@ -327,11 +327,6 @@ void exec_walk_end(struct exec *x)
 }
 
 /* ---- other shards ---- */
-
-struct arg exec_word(const char *word)
-{
-	return (struct arg){ (const uint8_t *)word, (uint32_t)strlen(word) };
-}
 
 struct arg exec_key_arg(const struct key *k)
 {
@@ -454,9 +449,10 @@ bool exec_may_hold_string(struct exec *x, uint64_t len)
 	return false;
 }
 
-/* The reply of a removal may be built in the spill file. Then only its block in the arena takes
+/* Like exec_may_reply(), but leaves the reply's contents as they are.
+ * The reply of a removal may be built in the spill file. Then only its block in the arena takes
  * memory, and the removed elements make room for any copy in the proxy. */
-bool exec_reserve_reply(struct exec *x, uint64_t len)
+static bool exec_reserve_reply(struct exec *x, uint64_t len)
 {
 	if (memory_allows_reply(x->sh, x->reply, len))
 		return true;

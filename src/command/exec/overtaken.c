@@ -80,10 +80,11 @@ static void compare_if_matching(const struct channel_count *pattern, void *chann
 /* Expiry and eviction have no place in a transaction: they may come at any time. */
 static bool is_spontaneous(struct arg channel, struct arg text)
 {
-	if (matches(exec_word("__keyspace@*"), channel))
-		return matches(exec_word("*expired"), text) || matches(exec_word("evicted"), text);
-	return matches(exec_word("__keyevent@*expired"), channel) ||
-	       matches(exec_word("__keyevent@*:evicted"), channel);
+	if (matches(arg_of_text("__keyspace@*"), channel))
+		return matches(arg_of_text("*expired"), text) ||
+		       matches(arg_of_text("evicted"), text);
+	return matches(arg_of_text("__keyevent@*expired"), channel) ||
+	       matches(arg_of_text("__keyevent@*:evicted"), channel);
 }
 
 static void note_message(void *unused, const struct post_message *m)

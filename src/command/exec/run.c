@@ -3,8 +3,6 @@
 
 #include <stdio.h>
 
-#include <string.h>
-
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/num.h"
@@ -190,11 +188,6 @@ static void run_everywhere(struct exec *x, struct exec *y)
 
 /* ---- which of them ---- */
 
-static unsigned owner(const struct exec *x, const struct arg *a)
-{
-	return partition_shard(key_partition(a->ptr, a->len), x->shards);
-}
-
 static uint64_t all_shards(const struct exec *x)
 {
 	return x->shards == BH_SHARDS_MAX ? UINT64_MAX : (1ull << x->shards) - 1;
@@ -219,7 +212,8 @@ static struct places places_of(const struct exec *x, const struct exec *y, struc
 	}
 	p.shards = command_unnamed_shards(y->cmd, y->argc, y->argv, x->shards);
 	for (int i = 0; i < n; i++)
-		p.shards |= 1ull << owner(x, &y->argv[keys[i].index]);
+		p.shards |= 1ull << exec_owner(x, y->argv[keys[i].index].ptr,
+					       y->argv[keys[i].index].len);
 	if (n > 0 && command_writes_a_key(keys, n))
 		p.home = command_home(y->argv, keys, n, x->shards);
 	if (keys != few)
@@ -378,7 +372,7 @@ void command_run_unobserved(struct exec *x, struct exec *y, unsigned shard)
 			run_everywhere(x, y);
 		break;
 	case RUN_CHANNEL:
-		run_on(x, y, owner(x, &y->argv[1]));
+		run_on(x, y, exec_owner(x, y->argv[1].ptr, y->argv[1].len));
 		break;
 	case RUN_SCRIPT: /* is the home of what it does */
 	case RUN_HOME_ALL:

@@ -15,8 +15,6 @@
  */
 #include "bulkhead/command/transaction.h"
 
-#include <string.h>
-
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/fault.h"
 #include "bulkhead/command/observer.h"
@@ -63,7 +61,7 @@ void exec_refuse(struct exec *x, const char *text)
 /* Of one shard; -1 also if that cannot be told. */
 static int64_t watched_on(struct exec *x, const struct transaction_head *h, unsigned shard)
 {
-	const struct arg argv[] = { exec_word("shard_watched"),
+	const struct arg argv[] = { arg_of_text("shard_watched"),
 				    { (const uint8_t *)&h->watcher, sizeof(h->watcher) } };
 	struct buf reply = { 0 };
 	struct resp_head head;
@@ -92,7 +90,7 @@ static bool guess_watched(struct exec *x, const struct transaction_head *h, unsi
 {
 	struct coordinator *c = coordinator_of(x);
 	const struct watch_guess guess = { h->watcher, count };
-	const struct arg argv[] = { exec_word("shard_watched"),
+	const struct arg argv[] = { arg_of_text("shard_watched"),
 				    { (const uint8_t *)&guess, sizeof(guess) } };
 	if (!c || !c->may_guess || (h->flags & (CMD_SCRIPT | CMD_ADMIN)) || count <= 0 ||
 	    !(c->home.shards >> shard & 1))

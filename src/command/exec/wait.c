@@ -7,7 +7,6 @@
  * something may have taken the element before.
  */
 #include <math.h>
-#include <string.h>
 
 #include "bulkhead/base/num.h"
 #include "bulkhead/command/may_pop.h"

@@ -5,7 +5,6 @@
  * with both numbers in little endian. Newer versions are accepted than Redis 7.0, whose version is
  * written, would accept itself.
  */
-#include <string.h>
 
 #include "bulkhead/base/bytes.h"
 #include "bulkhead/base/hash.h"

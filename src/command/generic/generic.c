@@ -1,5 +1,4 @@
 /* Commands that work on keys whatever they hold: removing, counting, listing. */
-#include <string.h>
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/resp/writer.h"
@@ -13,7 +12,7 @@ enum { RANDOMKEY_TRIES = 100 }; /* as Redis, when nearly all keys have expired *
 
 static bool remove_foreign(struct exec *x, const struct key *k)
 {
-	const struct arg argv[] = { exec_word("del"), exec_key_arg(k) };
+	const struct arg argv[] = { arg_of_text("del"), exec_key_arg(k) };
 	return exec_ship(x, k, COMMAND_del, 2, argv, NULL);
 }
 
@@ -24,7 +23,7 @@ static bool count_on(struct exec *x, unsigned shard, struct arg *argv, int64_t *
 	struct buf reply = { 0 };
 	struct resp_head head;
 	uint32_t argc = 0;
-	argv[argc++] = exec_word(x->cmd->name);
+	argv[argc++] = arg_of_text(x->cmd->name);
 	for (uint32_t i = 1; i < x->argc; i++) {
 		exec_key(x, i, &k);
 		if (partition_shard(k.partition, x->shards) != shard)
@@ -103,7 +102,7 @@ void run_exists(struct exec *x)
 
 static bool touch_foreign(struct exec *x, const struct key *k)
 {
-	const struct arg argv[] = { exec_word("touch"), exec_key_arg(k) };
+	const struct arg argv[] = { arg_of_text("touch"), exec_key_arg(k) };
 	const bool exists = exec_lookup_write(x, k) != NULL;
 	return !x->is_aborted && exec_ship(x, k, COMMAND_touch, 2, argv, NULL) && exists;
 }

@@ -53,7 +53,7 @@ static struct entry *transfer(struct shard *sh, struct value_transfer t)
 static bool rename_foreign(struct exec *x, const struct key *from, const struct entry *e,
 			   const struct key *to, struct entry *old)
 {
-	const struct arg remove[] = { exec_word("shard_renamed"), exec_key_arg(from) };
+	const struct arg remove[] = { arg_of_text("shard_renamed"), exec_key_arg(from) };
 	if (!exec_may_store(x, exec_value_bytes(x, e, COPY_SAMPLES), 0))
 		return false;
 	if (entry_type(e) != TYPE_STRING)

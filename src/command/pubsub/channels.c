@@ -19,14 +19,9 @@ enum {
 	NAME_ECHO_MAX = 128,
 };
 
-static unsigned owner_of(const struct exec *x, const void *name, uint32_t len)
-{
-	return partition_shard(key_partition(name, len), x->shards);
-}
-
 static bool owns(const struct exec *x, enum channel_kind kind, const void *name, uint32_t len)
 {
-	return channels_are_everywhere(kind) || owner_of(x, name, len) == x->sh->index;
+	return channels_are_everywhere(kind) || exec_owner(x, name, len) == x->sh->index;
 }
 
 static uint64_t count_on_peers(const struct exec *x, enum channel_kind kind, const struct arg *name)

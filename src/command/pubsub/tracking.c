@@ -35,11 +35,6 @@ static bool reads(const struct exec *x)
 	return (x->cmd->flags & (CMD_READONLY | CMD_INTERNAL | CMD_SCRIPT)) == CMD_READONLY;
 }
 
-static unsigned owner_of(const struct exec *x, const struct arg *a)
-{
-	return partition_shard(key_partition(a->ptr, a->len), x->shards);
-}
-
 /* Another shard took part, and remembers its own keys. */
 static void track_on(struct exec *x, unsigned shard, int n)
 {
@@ -47,12 +42,12 @@ static void track_on(struct exec *x, unsigned shard, int n)
 	struct arg *shipped = scratch_take(&memory, ((size_t)n + 2) * sizeof(*shipped));
 	struct key k = { 0 };
 	uint32_t argc = 0;
-	shipped[argc++] = exec_word("shard_track");
+	shipped[argc++] = arg_of_text("shard_track");
 	shipped[argc++] = (struct arg){ (const uint8_t *)&x->client_id, sizeof(x->client_id) };
 	uint64_t bytes = 0;
 	for (int i = 0; i < n; i++) {
 		const struct arg *a = &x->argv[found[i].index];
-		if (owner_of(x, a) != shard)
+		if (exec_owner(x, a->ptr, a->len) != shard)
 			continue;
 		key_init(&k, a->ptr, a->len);
 		shipped[argc++] = *a;

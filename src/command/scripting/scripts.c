@@ -1,5 +1,4 @@
 /* Script texts of one shard: what needs no Lua. */
-#include <string.h>
 
 #include "bulkhead/command/script_flags.h"
 #include "bulkhead/resp/writer.h"
@@ -10,7 +9,8 @@
 #include "exec/handlers.h"
 #include "scripting/script_local.h"
 
-void scripts_have_changed(struct exec *x)
+/* Proxies take no text for known any more: some were removed, or may be. */
+static void scripts_have_changed(struct exec *x)
 {
 	atomic_fetch_add_explicit(&x->sh->page->scripts_epoch, 1, memory_order_release);
 }

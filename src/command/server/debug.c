@@ -94,7 +94,7 @@ static void populate(struct exec *x, int64_t count, const struct arg *prefix, si
 void run_debug_populate(struct exec *x)
 {
 	static const char negative[] = "ERR value is out of range, must be positive";
-	const struct arg prefix = x->argc > 3 ? x->argv[3] : exec_word("key");
+	const struct arg prefix = x->argc > 3 ? x->argv[3] : arg_of_text("key");
 	int64_t count, size = 0;
 	if (!exec_i64_within(x, 2, 0, INT64_MAX, negative, &count) ||
 	    (x->argc > 4 && !exec_i64_within(x, 4, 0, INT64_MAX, negative, &size)))

@@ -39,15 +39,12 @@ int keys_georadius(const struct command *cmd, uint32_t argc, const struct arg *a
 /* SINTERSTORE and its kind: a target and sources. */
 int keys_target_sources(const struct command *cmd, uint32_t argc, const struct arg *argv,
 			struct key_ref *out, uint32_t max);
-/* SMOVE: both keys are written, each in its way. */
-int keys_smove(const struct command *cmd, uint32_t argc, const struct arg *argv,
-	       struct key_ref *out, uint32_t max);
 /* SET reads the old value only with the option GET. */
 int keys_set(const struct command *cmd, uint32_t argc, const struct arg *argv, struct key_ref *out,
 	     uint32_t max);
-/* One list to take from and one to give to. */
-int keys_list_move(const struct command *cmd, uint32_t argc, const struct arg *argv,
-		   struct key_ref *out, uint32_t max);
+/* One collection to take from and one to give to. */
+int keys_move_element(const struct command *cmd, uint32_t argc, const struct arg *argv,
+		      struct key_ref *out, uint32_t max);
 /* A number of keys, then the keys, from argument 1 on; all with the row's flags. */
 int keys_numkeys(const struct command *cmd, uint32_t argc, const struct arg *argv,
 		 struct key_ref *out, uint32_t max);

@@ -123,15 +123,6 @@ int keys_target_sources(const struct command *cmd, uint32_t argc, const struct a
 	return (int)argc - 1;
 }
 
-int keys_smove(const struct command *cmd, uint32_t argc, const struct arg *argv,
-	       struct key_ref *out, uint32_t max)
-{
-	(void)cmd;
-	(void)argv;
-	return source_and_target(argc, KEY_RW | KEY_ACCESS | KEY_DELETE, KEY_RW | KEY_INSERT, out,
-				 max);
-}
-
 /* Is the argument `word` (lower-case letters) in any case? */
 static bool is_word(const struct arg *a, const char *word)
 {
@@ -218,8 +209,8 @@ int keys_set(const struct command *cmd, uint32_t argc, const struct arg *argv, s
 	return 1;
 }
 
-int keys_list_move(const struct command *cmd, uint32_t argc, const struct arg *argv,
-		   struct key_ref *out, uint32_t max)
+int keys_move_element(const struct command *cmd, uint32_t argc, const struct arg *argv,
+		      struct key_ref *out, uint32_t max)
 {
 	(void)cmd;
 	(void)argv;

@@ -2,8 +2,6 @@
  * can be replaced by one that makes the primary's choice. */
 #include "shadow/shadow-local.h"
 
-#include <strings.h>
-
 #include "bulkhead/resp/writer.h"
 
 struct replacement {

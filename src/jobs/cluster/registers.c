@@ -79,10 +79,7 @@ const struct definition_notice *registers_store(enum definition_kind kind,
 	if (locate(t, n->name, &at)) {
 		release(t, t->entry[at]);
 	} else {
-		if (t->count == t->capacity) {
-			t->capacity = 2 * t->capacity + 1;
-			t->entry = mem_realloc(t->entry, t->capacity * sizeof(*t->entry));
-		}
+		MEM_MAKE_ROOM(t->entry, t->count, t->capacity, 1);
 		memmove(t->entry + at + 1, t->entry + at, (t->count++ - at) * sizeof(*t->entry));
 	}
 	t->entry[at] = e;

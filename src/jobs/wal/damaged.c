@@ -56,16 +56,6 @@ static int exchange_with_empty(int dir, const char *name, const char *kept)
 	return mkdirat(dir, name, 0750) == 0 ? 0 : -errno;
 }
 
-static int sync_directories(int dir)
-{
-	const int wal = openat(dir, LOG_DIR, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	const int err = wal >= 0 && fsync(wal) == 0 && fsync(dir) == 0 ? 0 : -errno;
-
-	if (wal >= 0)
-		close(wal);
-	return err;
-}
-
 /* The files leave LOG_DIR, which resharding replaces, unless that is a file system of its own. */
 static int run_move(struct disk_job *job)
 {
@@ -83,7 +73,9 @@ static int run_move(struct disk_job *job)
 		snprintf(m->kept, sizeof(m->kept), LOG_DIR "/%s", dated);
 		err = exchange_with_empty(dir, name, m->kept);
 	}
-	return err != 0 ? err : sync_directories(dir);
+	if (err == 0)
+		err = loader_wal_sync_directory(dir);
+	return err == 0 && fsync(dir) != 0 ? -errno : err;
 }
 
 static void on_moved(struct disk_job *job, int err)

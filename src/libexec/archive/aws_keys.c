@@ -227,8 +227,7 @@ bool aws_keys_are_in(const char *path)
 	buf_reserve(&text, 0);
 	if (!lines_read_file(path, FILE_BYTES_MAX, &text))
 		scan_file(&text, profile_name(), &s);
-	explicit_bzero(text.data, text.len);
-	buf_free(&text);
+	buf_wipe(&text);
 	return s.wanted.key.len > 0;
 }
 
@@ -243,7 +242,6 @@ bool aws_keys_read(const char *path, struct aws_keys *out, char error[AWS_ERROR_
 	is_good =
 		cause ? aws_refuse(error, "cannot read the credentials in %.300s: %s", path, cause)
 		      : parse_file(&text, path, out, error);
-	explicit_bzero(text.data, text.len);
-	buf_free(&text);
+	buf_wipe(&text);
 	return is_good;
 }

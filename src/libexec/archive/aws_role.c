@@ -35,9 +35,7 @@ static void exchange_fini(struct exchange *x)
 
 	curl_easy_cleanup(x->curl);
 	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
-		if (texts[i]->len > 0)
-			explicit_bzero(texts[i]->data, texts[i]->len);
-		buf_free(texts[i]);
+		buf_wipe(texts[i]);
 	}
 }
 

@@ -2,7 +2,6 @@
  * the manifest, then the supervisor hears what need not be kept any more. */
 #include <errno.h>
 #include <stdio.h>
-#include <string.h>
 #include <sys/param.h>
 #include <sys/socket.h>
 

@@ -5,7 +5,6 @@
  *
  * It needs nothing of any worker, and may be killed at any time.
  */
-#include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
 #include <stdio.h>

@@ -1,6 +1,5 @@
 /* What a worker does at a cold start, in memory of our own: an arena and a page like its. */
 #include <inttypes.h>
-#include <string.h>
 #include <sysexits.h>
 #include <unistd.h>
 

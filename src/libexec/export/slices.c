@@ -15,6 +15,7 @@
 
 #include "batch.h"
 #include "bulkhead/base/hash.h"
+#include "bulkhead/base/num.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/effect/effect.h"
 #include "bulkhead/store/dots.h"
@@ -98,12 +99,6 @@ static bool list_shared(void *arg, const struct record *r)
 	return s->shared_bytes <= SHARED_BYTES_MAX;
 }
 
-static int compare_positions(const void *a, const void *b)
-{
-	const uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
-	return (x > y) - (x < y);
-}
-
 static unsigned route_by_element(const struct split *split, const struct record *r)
 {
 	const struct buf *shared = &((const struct slicing *)split)->shared;
@@ -111,7 +106,7 @@ static unsigned route_by_element(const struct split *split, const struct record 
 	const size_t size = sizeof(r->position);
 	if (is_on_element(e))
 		return slice_of(split, e->member, e->member_len);
-	if (bsearch(&r->position, shared->data, shared->len / size, size, compare_positions))
+	if (bsearch(&r->position, shared->data, shared->len / size, size, num_compare_u64))
 		return ROUTE_TO_ALL;
 	return ROUTE_TO_NONE;
 }

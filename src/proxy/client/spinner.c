@@ -3,6 +3,7 @@
  *
  * Polling takes more CPU than sleeping, and raises the throughput only of clients that send back to
  * back. So it also stops while long waits for requests make up over a fifth of the time. */
+#include "bulkhead/base/num.h"
 #include "client/spinner.h"
 
 enum {
@@ -26,18 +27,13 @@ enum {
 	SLACK_MAX_NS = 4 * SLACK_STEP_NS,
 };
 
-static uint64_t smaller(uint64_t a, uint64_t b)
-{
-	return a < b ? a : b;
-}
-
 static void update_slack(struct spinner *s, uint64_t now_ns)
 {
 	uint64_t long_ns = now_ns - s->began_ns;
 	if (s->goal != SPIN_FOR_REQUEST || long_ns < LONG_WAIT_LIMITS * s->limit_ns)
 		long_ns = 0;
-	s->slack_ns -= smaller(s->slack_ns, (now_ns - s->ended_ns - long_ns) / SLACK_DECAY);
-	s->slack_ns = smaller(s->slack_ns + smaller(long_ns, SLACK_STEP_NS), SLACK_MAX_NS);
+	s->slack_ns -= num_min(s->slack_ns, (now_ns - s->ended_ns - long_ns) / SLACK_DECAY);
+	s->slack_ns = num_min(s->slack_ns + num_min(long_ns, SLACK_STEP_NS), SLACK_MAX_NS);
 	s->ended_ns = now_ns;
 }
 

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "bulkhead/base/mem.h"
+#include "bulkhead/base/num.h"
 #include "bulkhead/resp/writer.h"
 #include "acl/users.h"
 #include "commands.h"
@@ -191,7 +192,7 @@ static void copy_ids(const struct arg *from, uint64_t count, uint64_t *to)
 		(void)arg_int(&from[i], INT64_MIN, INT64_MAX, &id);
 		to[i] = (uint64_t)id;
 	}
-	qsort(to, count, sizeof(*to), client_compare_ids);
+	qsort(to, count, sizeof(*to), num_compare_u64);
 }
 
 static size_t filter_bytes(const struct client_filter *f)
@@ -237,7 +238,7 @@ static void keep_lines(struct buf *text, const uint64_t *ids, size_t n)
 		uint64_t id = 0;
 		for (size_t i = id_at; i < len && isdigit((unsigned char)text->data[at + i]); i++)
 			id = id * 10 + (uint64_t)(text->data[at + i] - '0');
-		if (bsearch(&id, ids, n, sizeof(*ids), client_compare_ids)) {
+		if (bsearch(&id, ids, n, sizeof(*ids), num_compare_u64)) {
 			memmove(text->data + kept, text->data + at, len);
 			kept += len;
 		}

@@ -80,9 +80,7 @@ void proxy_config_set(struct client *c, uint32_t argc, const struct arg *argv)
 		reply_ok(c);
 	else
 		relay_request(c, CONTROL_SETTINGS_SET, changes.data, changes.len);
-	if (changes.data)
-		explicit_bzero(changes.data, changes.len);
-	buf_free(&changes);
+	buf_wipe(&changes);
 }
 
 void proxy_config_rewrite(struct client *c, uint32_t argc, const struct arg *argv)

@@ -1,16 +1,9 @@
 #include "commands/forecast.h"
 
-#include <string.h>
-
 #include "bulkhead/base/mem.h"
 #include "bulkhead/command/arg.h"
 #include "acl/users.h"
 #include "pubsub/tracking.h"
-
-static struct arg text_arg(const char *text)
-{
-	return (struct arg){ (const uint8_t *)text, (uint32_t)strlen(text) };
-}
 
 static struct user **find_edited(const struct forecast *f, const struct arg *name)
 {
@@ -59,7 +52,7 @@ static void edit_user(struct forecast *f, const struct arg *name, uint32_t n,
 /* A deleted user counts as one that is off. Its connection ends only after EXEC. */
 static void delete_users(struct forecast *f, uint32_t argc, const struct arg *argv)
 {
-	const struct arg reset = text_arg("reset"), by_default = text_arg("default");
+	const struct arg reset = arg_of_text("reset"), by_default = arg_of_text("default");
 	for (uint32_t i = 2; i < argc; i++) {
 		if (acl_compare(&argv[i], &by_default) == 0)
 			return;
@@ -73,15 +66,14 @@ static void delete_users(struct forecast *f, uint32_t argc, const struct arg *ar
 
 static void set_password(struct forecast *f, const struct arg *password)
 {
-	const struct arg name = text_arg("default");
+	const struct arg name = arg_of_text("default");
 	struct buf rule = { 0 };
 	buf_append_str(&rule, password->len > 0 ? ">" : "nopass");
 	buf_append(&rule, password->ptr, password->len);
-	const struct arg rules[] = { text_arg("resetpass"),
+	const struct arg rules[] = { arg_of_text("resetpass"),
 				     { (const uint8_t *)rule.data, (uint32_t)rule.len } };
 	edit_user(f, &name, 2, rules);
-	explicit_bzero(rule.data, rule.len);
-	buf_free(&rule);
+	buf_wipe(&rule);
 }
 
 static bool is_valid_config_set(uint32_t argc, const struct arg *argv)

@@ -1,5 +1,4 @@
 /* INFO [section …] */
-#include <string.h>
 
 #include "bulkhead/command/arg.h"
 #include "bulkhead/resp/writer.h"

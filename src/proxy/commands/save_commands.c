@@ -35,11 +35,6 @@ static uint64_t load(const _Atomic uint64_t *word)
 	return atomic_load_explicit(word, memory_order_acquire);
 }
 
-static struct arg arg_of(const char *text)
-{
-	return (struct arg){ (const uint8_t *)text, (uint32_t)strlen(text) };
-}
-
 /* Returns false if a shard is down. The client then waits for it, or has been told which it is. */
 static bool has_all_shards(struct client *c)
 {
@@ -58,7 +53,8 @@ static bool has_all_shards(struct client *c)
 /* The shards answer the text. */
 static void ask_shards(struct client *c, const char *text, bool with_file)
 {
-	const struct arg argv[] = { arg_of("shard_checkpoint"), arg_of(text), arg_of("nofile") };
+	const struct arg argv[] = { arg_of_text("shard_checkpoint"), arg_of_text(text),
+				    arg_of_text("nofile") };
 	if (route(c, &command_table[COMMAND_shard_checkpoint], with_file ? 2 : 3, argv) ==
 	    DISPATCH_PARK)
 		client_park(c);
@@ -279,7 +275,8 @@ enum extent { NO_CHECKPOINT, CHECKPOINT_ONLY, CHECKPOINT_AND_FILE };
 static void have_done(struct client *c, enum command_id id, const char *arg, enum extent extent)
 {
 	const struct command *cmd = &command_table[id];
-	const struct arg words[] = { arg_of(cmd->name), arg_of(arg), arg_of("nofile") };
+	const struct arg words[] = { arg_of_text(cmd->name), arg_of_text(arg),
+				     arg_of_text("nofile") };
 	if (id == COMMAND_shard_reload && !proxy.settings.appendonly) {
 		client_error(c, NEEDS_WAL);
 		return;

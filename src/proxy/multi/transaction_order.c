@@ -2,8 +2,6 @@
  * can refuse it if that matters (command/overtaken.h). */
 #include "multi/transaction-local.h"
 
-#include <string.h>
-
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/scratch.h"
 #include "bulkhead/command/arg.h"
@@ -88,6 +86,5 @@ uint64_t transaction_order_add(const struct transaction_item *it, struct buf *ou
 void transaction_order_end(const struct transaction *t, struct buf *out)
 {
 	const char *name = t->obstacle->name;
-	put_step(out, OVERTAKEN_END, 0,
-		 (struct arg){ (const uint8_t *)name, (uint32_t)strlen(name) });
+	put_step(out, OVERTAKEN_END, 0, arg_of_text(name));
 }

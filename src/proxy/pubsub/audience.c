@@ -31,11 +31,6 @@ static struct list patterns = { &patterns, &patterns }, prefixes = { &prefixes, 
 
 /* ---- audiences ---- */
 
-static uint64_t all_shards(void)
-{
-	return proxy.shard_count == BH_SHARDS_MAX ? UINT64_MAX : (1ull << proxy.shard_count) - 1;
-}
-
 /* Keyspace events come from the shard of the key. */
 static bool is_of_events(const char *name, uint32_t len)
 {
@@ -66,7 +61,7 @@ uint64_t audience_shards(enum channel_kind kind, const void *name, uint32_t len)
 {
 	if (kind == CHANNEL_PATTERN || kind == CHANNEL_PREFIX ||
 	    (kind == CHANNEL_EXACT && is_of_events(name, len)))
-		return all_shards();
+		return route_all_shards();
 	return 1ull << route_shard_of(name, len);
 }
 
@@ -428,7 +423,7 @@ static void tell_all(bool is_flush)
 		const struct audience *a = list_container(it, struct audience, untold_ones);
 		shards |= due_shards(a, is_flush);
 	}
-	publish_registered(unregistered & all_shards() & ~shards);
+	publish_registered(unregistered & route_all_shards() & ~shards);
 	for (; shards != 0; shards &= shards - 1)
 		tell((unsigned)__builtin_ctzll(shards), is_flush);
 	list_each_safe (it, &untold_ones) {

@@ -5,8 +5,6 @@
  */
 #include "reply/merge.h"
 
-#include <string.h>
-
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/num.h"

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "bulkhead/base/log.h"
+#include "bulkhead/base/num.h"
 #include "multi/transaction.h"
 #include "proxy.h"
 #include "pubsub/pubsub.h"
@@ -117,12 +118,6 @@ void client_describe(const struct client *c, struct buf *out)
 
 /* ---- filters ---- */
 
-int client_compare_ids(const void *a, const void *b)
-{
-	uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
-	return (x > y) - (x < y);
-}
-
 static bool is_text(const struct client_condition *k, const void *text, size_t len)
 {
 	return k->len == len && memcmp(k->text, text, len) == 0;
@@ -157,7 +152,7 @@ static bool meets(const struct client *c, enum client_property property,
 	char letters[16];
 	switch (property) {
 	case PROPERTY_ID:
-		return bsearch(&c->public_id, ids, k->number, sizeof(*ids), client_compare_ids) !=
+		return bsearch(&c->public_id, ids, k->number, sizeof(*ids), num_compare_u64) !=
 		       NULL;
 	case PROPERTY_TYPE:
 		if (c->flags & CLIENT_TAKES_RDB)

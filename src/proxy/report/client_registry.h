@@ -52,8 +52,6 @@ struct client_filter {
 	uint64_t ids[]; /* those of `is`, then those of `is_not`; each part is sorted */
 };
 
-int client_compare_ids(const void *a, const void *b);
-
 /* One line of CLIENT LIST. */
 void client_describe(const struct client *c, struct buf *out);
 /* A replica's output waits in the shards' feed. `count` returns its bytes, or 0 for others. */

@@ -1,11 +1,11 @@
 /* Figures that are derived rather than counted: the view of the node, rates, memory and CPU. */
 #include "report/figures.h"
 
-#include <stdlib.h>
 #include <sys/resource.h>
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/mem.h"
+#include "bulkhead/base/num.h"
 #include "bulkhead/base/resident.h"
 #include "bulkhead/info/info.h"
 #include "bulkhead/tls/context.h"
@@ -98,11 +98,6 @@ static void publish_rates(void)
 	out->output_bytes = (uint64_t)((double)grown(last->output, first->output) / seconds);
 }
 
-static uint64_t larger(uint64_t a, uint64_t b)
-{
-	return a > b ? a : b;
-}
-
 /* Once a second, because it visits every client. */
 static void sample_client_buffers(void)
 {
@@ -113,14 +108,14 @@ static void sample_client_buffers(void)
 	uint64_t in = 0, out = 0;
 	list_each (it, &proxy.clients) {
 		const struct client *c = list_container(it, struct client, all);
-		in = larger(in, client_input_memory(c));
-		out = larger(out, output_memory(&c->out) + c->pending_bytes);
+		in = num_max(in, client_input_memory(c));
+		out = num_max(out, output_memory(&c->out) + c->pending_bytes);
 	}
 	input[second % RECENT_SECONDS] = in;
 	output[second % RECENT_SECONDS] = out;
 	for (unsigned i = 0; i < RECENT_SECONDS; i++) {
-		in = larger(in, input[i]);
-		out = larger(out, output[i]);
+		in = num_max(in, input[i]);
+		out = num_max(out, output[i]);
 	}
 	proxy_stats()->recent_max_input_bytes = in;
 	proxy_stats()->recent_max_output_bytes = out;

@@ -457,7 +457,7 @@ void again_keep_for_slowlog(struct pending *p)
 	struct arg *argv = again_args(p, &argc);
 	const char *name = command_table[p->command].name;
 	if (command_table[p->command].traits & TRAIT_RUNS_IN_STEPS)
-		argv[0] = (struct arg){ (const uint8_t *)name, (uint32_t)strlen(name) };
+		argv[0] = arg_of_text(name);
 	argc -= (p->again->head.flags & REQUEST_HAS_RULES) != 0;
 	slowlog_keep(p, &command_table[p->command], argc, argv);
 	mem_free(argv);

@@ -19,6 +19,7 @@
 #include "bulkhead/base/list.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
+#include "bulkhead/command/arg.h"
 #include "bulkhead/command/exec.h"
 #include "bulkhead/resp/writer.h"
 #include "proxy.h"
@@ -93,11 +94,6 @@ void blocked_start(void)
 
 /* ---- which commands ---- */
 
-static bool is_word(const struct arg *a, const char *word)
-{
-	return a->len == strlen(word) && strncasecmp((const char *)a->ptr, word, a->len) == 0;
-}
-
 bool blocked_may_wait(const struct command *cmd, uint32_t argc, const struct arg *argv)
 {
 	if (!(cmd->flags & CMD_BLOCKING) || cmd->where == RUN_PROXY)
@@ -106,7 +102,7 @@ bool blocked_may_wait(const struct command *cmd, uint32_t argc, const struct arg
 		return true;
 	/* Wherever it is: a key of this name costs a little, a missed option the reply. */
 	for (uint32_t i = 1; i < argc; i++) {
-		if (is_word(&argv[i], "block"))
+		if (arg_is(&argv[i], "block"))
 			return true;
 	}
 	return false;

@@ -33,10 +33,7 @@ uint32_t blocks_take(struct blocks *b, uint32_t len, const void *from)
 	uint32_t unit = slab_take(len);
 	if (unit == 0)
 		return 0;
-	if (b->count == b->cap) {
-		b->cap = b->cap ? b->cap * 2 : 8;
-		b->at = mem_realloc(b->at, b->cap * sizeof(*b->at));
-	}
+	MEM_MAKE_ROOM(b->at, b->count, b->cap, 8);
 	b->at[b->count++] = (struct move_block){ .unit = unit, .len = len, .from = from };
 	b->used = b->count;
 	return unit;

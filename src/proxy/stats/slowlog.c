@@ -216,10 +216,7 @@ static struct {
 
 static void push(const struct slow_entry *e)
 {
-	if (found.len == found.cap) {
-		found.cap = found.cap ? found.cap * 2 : 64;
-		found.at = mem_realloc(found.at, found.cap * sizeof(*found.at));
-	}
+	MEM_MAKE_ROOM(found.at, found.len, found.cap, 64);
 	found.at[found.len++] = *e;
 }
 

@@ -3,30 +3,22 @@
  */
 #include "util/redact.h"
 
-#include <string.h>
-#include <strings.h>
-
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/settings.h"
+#include "bulkhead/command/arg.h"
 
 static const struct arg hidden = { (const uint8_t *)"(redacted)", 10 };
-
-static bool is_word(const struct arg *a, const char *word)
-{
-	size_t n = strlen(word);
-	return a->len == n && strncasecmp((const char *)a->ptr, word, n) == 0;
-}
 
 /* True if argument i is a secret. */
 static bool is_secret(const struct command *cmd, const struct arg *argv, uint32_t i)
 {
 	switch (cmd->id) {
 	case COMMAND_hello:
-		return (i >= 3 && is_word(&argv[i - 1], "auth")) ||
-		       (i >= 4 && is_word(&argv[i - 2], "auth"));
+		return (i >= 3 && arg_is(&argv[i - 1], "auth")) ||
+		       (i >= 4 && arg_is(&argv[i - 2], "auth"));
 	case COMMAND_migrate:
-		return i >= 7 && (is_word(&argv[i - 1], "auth") || is_word(&argv[i - 1], "auth2") ||
-				  is_word(&argv[i - 2], "auth2"));
+		return i >= 7 && (arg_is(&argv[i - 1], "auth") || arg_is(&argv[i - 1], "auth2") ||
+				  arg_is(&argv[i - 2], "auth2"));
 	case COMMAND_config_set: {
 		if (i < 3 || i % 2 == 0)
 			return false;

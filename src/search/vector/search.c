@@ -113,10 +113,7 @@ static void add_hit(struct search *s, struct vector_hit hit)
 	bool has_k_in_order = s->trim_at == 2 * s->k;
 	if (has_k_in_order && by_distance(&hit, &s->hits[s->k - 1], s) >= 0)
 		return;
-	if (s->count == s->capacity) {
-		s->capacity = s->capacity ? 2 * s->capacity : 32;
-		s->hits = mem_realloc(s->hits, s->capacity * sizeof(*s->hits));
-	}
+	MEM_MAKE_ROOM(s->hits, s->count, s->capacity, 32);
 	s->hits[s->count++] = hit;
 	if (s->count == s->trim_at)
 		trim(s);

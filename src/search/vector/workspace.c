@@ -21,10 +21,7 @@ static inline void sift_up(struct candidate *at, size_t i, struct candidate c)
 
 void candidates_push(struct candidates *heap, double distance, uint32_t id)
 {
-	if (heap->count == heap->capacity) {
-		heap->capacity = heap->capacity ? 2 * heap->capacity : 64;
-		heap->at = mem_realloc(heap->at, heap->capacity * sizeof(*heap->at));
-	}
+	MEM_MAKE_ROOM(heap->at, heap->count, heap->capacity, 64);
 	sift_up(heap->at, heap->count++, (struct candidate){ distance, id });
 }
 

@@ -12,6 +12,7 @@
 #include <sys/mman.h>
 
 #include "bulkhead/base/mem.h"
+#include "bulkhead/base/num.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/store/undo_spill.h"
 
@@ -105,15 +106,10 @@ bool arena_attach(struct shard *sh, void *memory, uint64_t bytes)
 /* Of a chunk of small blocks less than an eighth is lost at the end. */
 enum { SMALL_CHUNK_YIELD = ARENA_CHUNK_BYTES / 8 * 7 };
 
-static uint64_t lesser(uint64_t a, uint64_t b)
-{
-	return a < b ? a : b;
-}
-
 bool arena_has_room(const struct shard *sh, uint64_t bytes)
 {
 	/* The last chunk of every size class may be nearly empty. */
-	uint64_t begun = lesser(bytes / ARENA_BLOCK_MIN, ARENA_CLASSES) + 1;
+	uint64_t begun = num_min(bytes / ARENA_BLOCK_MIN, ARENA_CLASSES) + 1;
 	return chunks_room(heap_of(sh)) >= bytes / SMALL_CHUNK_YIELD + begun;
 }
 
@@ -125,8 +121,8 @@ bool arena_has_room_for_blocks(const struct shard *sh, uint64_t bytes, uint64_t 
 	/* arena_rounded() adds a seventh at most, or ARENA_BLOCK_MIN to the smallest. The classes
 	 * above 8 KiB add a sixth, but lose almost nothing at the end of a chunk. */
 	uint64_t rounded = bytes + bytes / 7 + pieces * (ARENA_BLOCK_MIN + ARENA_REDZONE);
-	uint64_t large = lesser(pieces, bytes / (ARENA_SMALL_MAX - ARENA_REDZONE));
-	uint64_t begun = lesser(pieces, ARENA_CLASSES) + 1;
+	uint64_t large = num_min(pieces, bytes / (ARENA_SMALL_MAX - ARENA_REDZONE));
+	uint64_t begun = num_min(pieces, ARENA_CLASSES) + 1;
 	return chunks_room(heap_of(sh)) >= rounded / SMALL_CHUNK_YIELD + large + begun;
 }
 
@@ -158,10 +154,7 @@ void arena_free(struct shard *sh, void *block)
 		return;
 	BH_ASSERT(tx->is_open);
 	tx_assert_locked(sh, block, 1);
-	if (__builtin_expect(tx->freed_count == tx->freed_cap, 0)) {
-		tx->freed_cap = tx->freed_cap > 0 ? tx->freed_cap * 2 : 64;
-		tx->freed = mem_realloc(tx->freed, tx->freed_cap * sizeof(*tx->freed));
-	}
+	MEM_MAKE_ROOM(tx->freed, tx->freed_count, tx->freed_cap, 64);
 	tx->freed[tx->freed_count++] = block;
 }
 
@@ -294,7 +287,7 @@ static uint64_t resident_pages(struct arena_heap *h)
 	uint64_t words = (h->hot.end + 7ull) / 8 - h->table_chunks / 8;
 	uint64_t pages = 0;
 	while (words > 0) {
-		uint64_t n = lesser(words, 15), sums = 0;
+		uint64_t n = num_min(words, 15), sums = 0;
 		for (uint64_t i = 0; i < n; i++)
 			sums += *word++;
 		uint64_t pairs = (sums & low_bytes) + (sums >> 8 & low_bytes);

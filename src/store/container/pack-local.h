@@ -42,8 +42,6 @@ void element_plan(struct element *e, const void *bytes, uint64_t len);
 void element_plan_int(struct element *e, int64_t number);
 /* Writes e->size bytes. */
 void element_write(const struct element *e, uint8_t *to);
-/* Bytes of the number that tells the length of a body. */
-unsigned element_foot_bytes(uint64_t body);
 /* The element that ends before `behind`; there must be one. */
 const uint8_t *element_before(const uint8_t *behind);
 

@@ -51,7 +51,7 @@ static inline uint64_t body_bytes(const uint8_t *at)
 }
 
 /* The limits are Redis', which uses the largest number of two, three and four bytes for none. */
-unsigned element_foot_bytes(uint64_t body)
+static unsigned element_foot_bytes(uint64_t body)
 {
 	if (body < 1u << 7)
 		return 1;

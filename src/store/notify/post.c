@@ -1,7 +1,5 @@
 #include "bulkhead/store/post.h"
 
-#include <string.h>
-
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/store/channels.h"

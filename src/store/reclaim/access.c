@@ -17,11 +17,6 @@ enum {
 	LFU_MAX = 255,
 };
 
-static bool is_lfu(const struct shard *sh)
-{
-	return sh->policy == EVICT_ALLKEYS_LFU || sh->policy == EVICT_VOLATILE_LFU;
-}
-
 static uint32_t lru_clock(const struct shard *sh)
 {
 	return (uint32_t)(sh->now_ms / 1000) & ENTRY_LRU_MASK;

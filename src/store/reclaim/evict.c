@@ -41,11 +41,6 @@ static uint64_t candidates(const struct shard *sh, unsigned db)
 	return keyspace_count_unfenced(sh, db, table_of(sh));
 }
 
-static bool is_lfu(const struct shard *sh)
-{
-	return sh->policy == EVICT_ALLKEYS_LFU || sh->policy == EVICT_VOLATILE_LFU;
-}
-
 uint64_t evict_candidate_count(const struct shard *sh)
 {
 	if (sh->policy == EVICT_NONE)

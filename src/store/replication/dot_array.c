@@ -29,13 +29,6 @@ enum { SHAPE_WIDTH = 15, SHAPE_ONE_NODE = 16, NODE_BITS = 12 };
 _Static_assert(NODE_ID_MAX == (1 << NODE_BITS) - 1, "the low bits of a dot");
 _Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "a record is the top of a word");
 
-static uint64_t load_word(const void *at)
-{
-	uint64_t word;
-	memcpy(&word, at, sizeof(word));
-	return word;
-}
-
 static unsigned width_of(const struct dot_array *a)
 {
 	return a->shape & SHAPE_WIDTH;
@@ -63,8 +56,8 @@ static void put_record(struct dot_array *a, uint64_t index, uint64_t dot)
 {
 	const unsigned others = 64 - 8 * width_of(a);
 	uint8_t *at = word_of(a, index);
-	const uint64_t word = (load_word(at) & ~(UINT64_MAX << others)) |
-			      (dot ^ a->base) >> shift_of(a) << others;
+	const uint64_t word =
+		(dot_load(at) & ~(UINT64_MAX << others)) | (dot ^ a->base) >> shift_of(a) << others;
 	memcpy(at, &word, sizeof(word));
 }
 
@@ -72,7 +65,7 @@ uint64_t dot_array_get(const struct dot_array *a, uint64_t index)
 {
 	if (width_of(a) == 0)
 		return a->base;
-	return a->base ^ load_word(word_of(a, index)) >> (64 - 8 * width_of(a)) << shift_of(a);
+	return a->base ^ dot_load(word_of(a, index)) >> (64 - 8 * width_of(a)) << shift_of(a);
 }
 
 bool dot_array_verify(const struct dot_array *a, uint64_t count, uint64_t usable)
@@ -100,13 +93,13 @@ struct dot_array *dot_array_create(struct shard *sh)
 struct dot_array *dot_array_create_from(struct shard *sh, const void *dots, uint64_t count)
 {
 	const uint8_t *from = dots;
-	const uint64_t base = load_word(from);
+	const uint64_t base = dot_load(from);
 	uint64_t bits = 0;
 	for (uint64_t i = 1; i < count; i++)
-		bits |= load_word(from + i * DOT_BYTES) ^ base;
+		bits |= dot_load(from + i * DOT_BYTES) ^ base;
 	struct dot_array *a = create(sh, base, bits, count);
 	for (uint64_t i = 0; width_of(a) > 0 && i < count; i++)
-		put_record(a, i, load_word(from + i * DOT_BYTES));
+		put_record(a, i, dot_load(from + i * DOT_BYTES));
 	return a;
 }
 

@@ -8,6 +8,7 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+#include <string.h>
 
 struct dot_array;
 struct shard;
@@ -33,5 +34,12 @@ void dot_array_fill(struct shard *sh, struct dot_array *a, uint64_t dot);
 void dot_array_insert(struct shard *sh, struct dot_array **place, uint64_t count, uint64_t index);
 void dot_array_remove(struct shard *sh, struct dot_array **place, uint64_t count, uint64_t index,
 		      uint64_t n);
+
+static inline uint64_t dot_load(const void *at)
+{
+	uint64_t word;
+	memcpy(&word, at, sizeof(word));
+	return word;
+}
 
 #endif

@@ -45,13 +45,6 @@ static inline uint64_t dot_bytes(const struct value_head *head)
 	return head->has_dots ? DOT_BYTES : 0;
 }
 
-static inline uint64_t dot_load(const void *slot)
-{
-	uint64_t dot;
-	memcpy(&dot, slot, sizeof(dot));
-	return dot;
-}
-
 /* Writes a slot that needs no undo record. */
 static inline void dot_init(void *slot, uint64_t dot)
 {

@@ -7,6 +7,7 @@
  * Invariant: a block is reused only if it was free when the scope began and no undo record points
  * into it. So a rollback to the begin, or to any earlier point, does not need its contents.
  */
+#include "bulkhead/base/num.h"
 #include "bulkhead/store/compact.h"
 
 #include "arena/arena-local.h"
@@ -50,16 +51,6 @@ void tx_scope_begin(struct shard *sh, struct tx_scope *scope)
 	scope->due_bytes = scope->discard_due_bytes = scope->bytes + STEP_BYTES_MIN;
 }
 
-static uint64_t lesser(uint64_t a, uint64_t b)
-{
-	return a < b ? a : b;
-}
-
-static uint64_t greater(uint64_t a, uint64_t b)
-{
-	return a > b ? a : b;
-}
-
 /* Returns the size of the longest log. */
 static uint64_t prune_logs(struct shard *sh, const struct tx_scope *scope)
 {
@@ -67,7 +58,7 @@ static uint64_t prune_logs(struct shard *sh, const struct tx_scope *scope)
 	uint64_t longest = 0;
 	sh->tx.refuge = NULL;
 	for (struct tx_log *log = sh->logs; log != NULL; log = log->next)
-		longest = greater(longest, log->prune(log, &scope->begin));
+		longest = num_max(longest, log->prune(log, &scope->begin));
 	sh->tx.refuge = refuge;
 	sh->tx.discarded_stamp = scope->stamp; /* an outer scope may have written the value */
 	return longest;
@@ -147,10 +138,10 @@ void tx_scope_compact(struct shard *sh, struct tx_scope *scope)
 	const uint64_t log_bytes = has_discarded && has_undo_room(sh) ? prune_logs(sh, scope) : 0;
 	reclaim(sh, scope);
 	const uint64_t bytes = tx_scope_bytes(sh),
-		       held = greater(bytes - lesser(bytes, scope->bytes), log_bytes);
-	const uint64_t room = lesser(memory_room(sh), tx_undo_room(sh)) / STEP_ROOM_SHARE;
-	scope->due_bytes =
-		bytes + greater(lesser(held, room), greater(held / STEP_SHARE_MIN, STEP_BYTES_MIN));
+		       held = num_max(bytes - num_min(bytes, scope->bytes), log_bytes);
+	const uint64_t room = num_min(memory_room(sh), tx_undo_room(sh)) / STEP_ROOM_SHARE;
+	scope->due_bytes = bytes + num_max(num_min(held, room),
+					   num_max(held / STEP_SHARE_MIN, STEP_BYTES_MIN));
 	/* Otherwise a large value that has caused this pass is freed as soon as it is discarded. */
 	if (has_discarded || scope->discard_due_bytes > scope->due_bytes)
 		scope->discard_due_bytes = scope->due_bytes;

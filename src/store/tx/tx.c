@@ -211,10 +211,7 @@ void tx_fresh_add(struct shard *sh, const void *ptr, uint64_t len, bool is_block
 {
 	struct tx *tx = &sh->tx;
 	BH_ASSERT(tx->is_open);
-	if (tx->fresh_count == tx->fresh_cap) {
-		tx->fresh_cap = tx->fresh_cap > 0 ? tx->fresh_cap * 2 : 64;
-		tx->fresh = mem_realloc(tx->fresh, tx->fresh_cap * sizeof(*tx->fresh));
-	}
+	MEM_MAKE_ROOM(tx->fresh, tx->fresh_count, tx->fresh_cap, 64);
 	tx->fresh[tx->fresh_count++] = (struct tx_range){ (uintptr_t)ptr, len, is_block };
 }
 

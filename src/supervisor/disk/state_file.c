@@ -158,9 +158,7 @@ static void submit(struct state_file *file, size_t offset)
 
 void state_file_take(struct state_file *file, struct buf *text)
 {
-	if (file->text.len > 0)
-		explicit_bzero(file->text.data, file->text.len);
-	buf_free(&file->text);
+	buf_wipe(&file->text);
 	file->text = *text;
 	*text = (struct buf){ 0 };
 	submit(file, 0);

@@ -392,6 +392,7 @@ enum { OOM_SCORE_WORKER = 500, OOM_SCORE_PROXY = -300, OOM_SCORE_HELPER = 1000 }
 
 /* In the child, between fork and exec. */
 void reset_signals(void);
+
 void set_oom_score(int score);
 
 /* In the supervisor, after fork. */

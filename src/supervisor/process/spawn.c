@@ -61,7 +61,7 @@ void reset_signals(void)
 	sigprocmask(SIG_SETMASK, &none, NULL);
 }
 
-/* Best effort: without the privilege to lower its score a role keeps the supervisor's. */
+/* Best effort: without the privilege to lower its score a process keeps the one it inherited. */
 void set_oom_score(int score)
 {
 	int fd = open("/proc/self/oom_score_adj", O_WRONLY | O_CLOEXEC);

@@ -16,11 +16,6 @@ static uint64_t load(const _Atomic uint64_t *word)
 	return atomic_load_explicit(word, memory_order_acquire);
 }
 
-static const struct shardpage *page_of(const struct worker *w, unsigned shard)
-{
-	return shard == w->index ? w->page : w->peers[shard].page;
-}
-
 /* As Redis decides it, for the shard's share. */
 bool saver_log_is_long(const struct worker *w)
 {
@@ -42,7 +37,7 @@ bool saver_log_is_long(const struct worker *w)
 bool saver_is_awaited(const struct worker *w)
 {
 	for (unsigned i = 0; i < w->shards; i++) {
-		if (load(&page_of(w, i)->checkpoint.waits_for) != 0)
+		if (load(&worker_page_of(w, i)->checkpoint.waits_for) != 0)
 			return true;
 	}
 	return false;
@@ -52,7 +47,7 @@ bool saver_may_begin_log(struct worker *w)
 {
 	uint64_t key = 0;
 	for (unsigned i = 0; i < w->shards; i++) {
-		const struct log_words *log = &page_of(w, i)->log;
+		const struct log_words *log = &worker_page_of(w, i)->log;
 		if (atomic_load_explicit(&log->number, memory_order_acquire) != w->go.log)
 			return false;
 		if (log->begun_key > key)
@@ -69,7 +64,7 @@ static bool count_file_changes(const struct worker *w, uint64_t *ret_changes, ui
 		       called = load(&w->page->checkpoint.called);
 	uint64_t requests = UINT64_MAX, changes = -load(&w->clock->snapshots.changes);
 	for (unsigned i = 0; i < w->shards; i++) {
-		const struct shardpage *page = page_of(w, i);
+		const struct shardpage *page = worker_page_of(w, i);
 		const uint64_t files = load(&page->checkpoint.files_wanted);
 		if (load(&page->checkpoint.heard) != called)
 			return false;
@@ -88,7 +83,7 @@ static bool count_changes(const struct worker *w, uint64_t *ret_changes, uint64_
 {
 	uint64_t saved_ms = UINT64_MAX, changes = 0;
 	for (unsigned i = 0; i < w->shards; i++) {
-		const struct shardpage *page = page_of(w, i);
+		const struct shardpage *page = worker_page_of(w, i);
 		const struct checkpoint_words *c = &page->checkpoint;
 		if (load(&c->begun_ms) != 0 || load(&c->heard) != load(&w->page->checkpoint.called))
 			return false;
@@ -134,5 +129,5 @@ void saver_call(struct worker *w)
 
 uint64_t saver_last_call(const struct worker *w)
 {
-	return load(&page_of(w, 0)->checkpoint.called);
+	return load(&worker_page_of(w, 0)->checkpoint.called);
 }

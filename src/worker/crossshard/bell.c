@@ -1,8 +1,6 @@
 /* Wakes other workers. */
 #include "crossshard/bell.h"
 
-#include <errno.h>
-
 void fence_ring(struct worker *w, uint64_t shards)
 {
 	shards &= ~(1ull << w->index);

@@ -30,19 +30,14 @@ enum {
 	WAIT_NS_MAX = 100000000, /* before one request */
 };
 
-static const struct shardpage *page_of(const struct worker *w, unsigned shard)
-{
-	return shard == w->index ? w->page : w->peers[shard].page;
-}
-
 static const struct shard_usage *usage_of(const struct worker *w, unsigned shard)
 {
-	return &page_of(w, shard)->usage;
+	return &worker_page_of(w, shard)->usage;
 }
 
 static uint64_t loop_turns(const struct worker *w, unsigned shard)
 {
-	return __atomic_load_n(&page_of(w, shard)->stats.loop_turns, __ATOMIC_RELAXED);
+	return __atomic_load_n(&worker_page_of(w, shard)->stats.loop_turns, __ATOMIC_RELAXED);
 }
 
 static bool is_wakeup_pending(struct worker *w, unsigned shard)

@@ -1,6 +1,5 @@
 /* Commands on the fields of a hash: setting, counting, removing, returning them. */
 #include <math.h>
-#include <string.h>
 
 #include "bulkhead/base/num.h"
 #include "bulkhead/resp/writer.h"

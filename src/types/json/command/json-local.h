@@ -84,8 +84,7 @@ bool json_select(struct request *r);
 /* Parses argument i. The result is valid until the next call. */
 bool json_read_value(struct exec *x, uint32_t i, struct json_parsed *ret);
 
-void json_sort_for_changes(struct request *r);
-/* The same, and drops repeated matches and those inside another. */
+/* Sorts the matches, last first, and drops repeated ones and those inside another. */
 void json_keep_outermost(struct request *r);
 /* Returns the match's value as it is now. */
 struct json_value json_current(const struct request *r, const struct match *m);

@@ -266,7 +266,7 @@ void run_json_merge(struct exec *x)
 static void write_triple(struct request *r, uint32_t i)
 {
 	struct exec *x = r->x;
-	const struct arg argv[] = { exec_word("json.mset"), x->argv[i], x->argv[i + 1],
+	const struct arg argv[] = { arg_of_text("json.mset"), x->argv[i], x->argv[i + 1],
 				    x->argv[i + 2] };
 	struct write w = { 0 };
 	if (!prepare(r, i, &w))

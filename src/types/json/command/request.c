@@ -141,7 +141,7 @@ static int last_first(const void *a, const void *b)
 	return json_location_compare(y->location, x->location) ?: by_order(a, b);
 }
 
-void json_sort_for_changes(struct request *r)
+static void json_sort_for_changes(struct request *r)
 {
 	if (r->count > 1)
 		qsort(r->matches, r->count, sizeof(*r->matches), last_first);

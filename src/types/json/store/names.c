@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "bulkhead/base/hash.h"
+#include "bulkhead/base/num.h"
 #include "bulkhead/base/scratch.h"
 #include "types/json/store/tree-local.h"
 
@@ -10,14 +11,8 @@ enum { ALIGNMENT = 8, RUN_NAMES_MAX = TEXT_BYTES_MAX / 5 + 1 }; /* "":0, has fiv
 #define RUN_MASK (BH_ARENA_STRIDE / ALIGNMENT - 1)
 _Static_assert(BH_ARENA_BASE % BH_ARENA_STRIDE == 0, "the low bits of an address are its offset");
 
-static int compare_words(const void *a, const void *b)
-{
-	const uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
-	return (x > y) - (x < y);
-}
-
 const struct otree_type json_names_type = { .item_bytes = sizeof(uint64_t),
-					    .compare = compare_words };
+					    .compare = num_compare_u64 };
 
 static uint64_t word_of(struct json_bytes name, const struct run *run)
 {
@@ -53,7 +48,7 @@ void json_names_build(struct shard *sh, struct node *n)
 	uint64_t *words = scratch_take(&memory, rope_sums(&n->runs).weight * sizeof(*words));
 	for (const struct run *run = rope_at(&n->runs, 0); run != NULL; run = rope_next(run))
 		count += list_words(run, text_view(run->text), words + count);
-	qsort(words, count, sizeof(*words), compare_words);
+	qsort(words, count, sizeof(*words), num_compare_u64);
 	otree_build(sh, &n->names, &json_names_type, words, count);
 }
 

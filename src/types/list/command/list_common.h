@@ -7,20 +7,14 @@
 
 #define ERR_NOT_POSITIVE "ERR value is out of range, must be positive"
 
-/* The element at the place as a bulk string. */
-void list_reply_element(struct exec *x, const struct list_place *place);
 /* n elements from the place on, which are there, without a head. False: memory is too short for
  * them, and the whole reply is that error. */
 bool list_reply(struct exec *x, struct list_place *place, uint64_t n, bool to_head);
 /* Removes up to n elements at one end and answers them as an array. False: as above, nothing was
  * changed. */
 bool list_pop(struct exec *x, const struct key *k, struct entry *e, bool at_head, uint64_t n);
-/* The element at one end, removed and answered by itself. */
-void list_pop_one(struct exec *x, const struct key *k, struct entry *e, bool at_head);
 /* An integer whose sign is the direction: not -2^63, which has no opposite. Answers the error. */
 bool list_count_argument(struct exec *x, uint32_t i, int64_t *ret);
-/* LEFT or RIGHT; answers a syntax error and returns false. */
-bool list_end_argument(struct exec *x, uint32_t i, bool *ret_is_head);
 
 static inline void list_notify_push(const struct exec *x, const struct key *k, bool at_head)
 {

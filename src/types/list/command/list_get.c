@@ -5,7 +5,8 @@
 
 /* ---- replies ---- */
 
-void list_reply_element(struct exec *x, const struct list_place *place)
+/* The element at the place as a bulk string. */
+static void list_reply_element(struct exec *x, const struct list_place *place)
 {
 	struct pack_value v = pack_get(place->at);
 	if (v.bytes)

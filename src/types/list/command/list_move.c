@@ -7,7 +7,8 @@
 #include "exec/handlers.h"
 #include "types/list/command/list_common.h"
 
-bool list_end_argument(struct exec *x, uint32_t i, bool *ret_is_head)
+/* LEFT or RIGHT; answers a syntax error and returns false. */
+static bool list_end_argument(struct exec *x, uint32_t i, bool *ret_is_head)
 {
 	if (exec_arg_is(&x->argv[i], "left"))
 		*ret_is_head = true;
@@ -88,7 +89,7 @@ static void move(struct exec *x, bool from_head, bool to_head, const uint64_t *t
 	}
 	carry(x, &place, &to, target, to_head);
 	if (!exec_is_own(x, &from)) {
-		const struct arg pop[] = { exec_word(from_head ? "lpop" : "rpop"), x->argv[1] };
+		const struct arg pop[] = { arg_of_text(from_head ? "lpop" : "rpop"), x->argv[1] };
 		(void)exec_ship(x, &from, from_head ? COMMAND_lpop : COMMAND_rpop, 2, pop, NULL);
 		return;
 	}
@@ -156,9 +157,11 @@ static void pop_foreign(struct exec *x, const struct key *k, bool at_head, int64
 {
 	char digits[NUM_I64_MAX];
 	size_t n = num_format_i64(digits, count);
-	const struct arg argv[] = { exec_word("lmpop"), exec_word("1"),
-				    exec_key_arg(k),    exec_word(at_head ? "left" : "right"),
-				    exec_word("count"), { (const uint8_t *)digits, (uint32_t)n } };
+	const struct arg argv[] = {
+		arg_of_text("lmpop"), arg_of_text("1"),
+		exec_key_arg(k),      arg_of_text(at_head ? "left" : "right"),
+		arg_of_text("count"), { (const uint8_t *)digits, (uint32_t)n }
+	};
 	(void)exec_ship(x, k, COMMAND_lmpop, 6, argv, x->reply);
 }
 

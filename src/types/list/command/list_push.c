@@ -73,7 +73,8 @@ bool list_pop(struct exec *x, const struct key *k, struct entry *e, bool at_head
 	return true;
 }
 
-void list_pop_one(struct exec *x, const struct key *k, struct entry *e, bool at_head)
+/* The element at one end, removed and answered by itself. */
+static void list_pop_one(struct exec *x, const struct key *k, struct entry *e, bool at_head)
 {
 	struct list_edit ed;
 	struct list_place place;
@@ -149,7 +150,7 @@ static void pop_or_wait(struct exec *x, bool at_head)
 			list_pop_one(x, &k, e, at_head);
 			return;
 		}
-		const struct arg pop[] = { exec_word(at_head ? "lpop" : "rpop"), x->argv[i] };
+		const struct arg pop[] = { arg_of_text(at_head ? "lpop" : "rpop"), x->argv[i] };
 		(void)exec_ship(x, &k, at_head ? COMMAND_lpop : COMMAND_rpop, 2, pop, x->reply);
 		return;
 	}

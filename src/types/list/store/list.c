@@ -13,7 +13,6 @@
  * it changes. */
 #include "types/list/store/list-local.h"
 
-#include <string.h>
 #include <sys/param.h>
 
 #include "bulkhead/base/panic.h"

@@ -63,7 +63,7 @@ void run_smove(struct exec *x)
 		return;
 	bool is_there = set_holds(source, &m);
 	if (is_there && source != target) {
-		const struct arg remove[] = { exec_word("srem"), x->argv[1], x->argv[3] };
+		const struct arg remove[] = { arg_of_text("srem"), x->argv[1], x->argv[3] };
 		if (!exec_is_own(x, &from) && !exec_ship(x, &from, COMMAND_srem, 3, remove, NULL))
 			return;
 		if (exec_is_own(x, &from)) {

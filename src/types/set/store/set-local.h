@@ -100,9 +100,6 @@ struct set_member set_place_member(enum value_encoding encoding, const void *val
 				   const struct set_place *place, char digits[NUM_I64_MAX]);
 /* The element of the pack, or NULL. */
 const uint8_t *set_pack_find(const struct pack *pk, const struct set_member *m);
-/* An element of a pack as a member; a number's text is written to `digits`. */
-struct set_member set_pack_member(const uint8_t *at, char digits[NUM_I64_MAX]);
-struct set_member set_number_member(int64_t number, char digits[NUM_I64_MAX]);
 
 /* ---- methods for value_set.c ---- */
 

@@ -24,7 +24,7 @@ uint64_t set_member_hash(struct set_member *m)
 	return m->hash;
 }
 
-struct set_member set_number_member(int64_t number, char digits[NUM_I64_MAX])
+static struct set_member set_number_member(int64_t number, char digits[NUM_I64_MAX])
 {
 	return (struct set_member){
 		.bytes = (const uint8_t *)digits,
@@ -34,7 +34,8 @@ struct set_member set_number_member(int64_t number, char digits[NUM_I64_MAX])
 	};
 }
 
-struct set_member set_pack_member(const uint8_t *at, char digits[NUM_I64_MAX])
+/* An element of a pack as a member; a number's text is written to `digits`. */
+static struct set_member set_pack_member(const uint8_t *at, char digits[NUM_I64_MAX])
 {
 	struct pack_value v = pack_get(at);
 	if (v.bytes == NULL)

@@ -29,11 +29,6 @@ struct options {
 	struct idempotency idempotency;
 };
 
-static bool is_word(const struct arg *a, char c)
-{
-	return a->len == 1 && a->ptr[0] == c;
-}
-
 /* MAXLEN or MINID at argument *i, which moves to the threshold. */
 static bool read_strategy(struct exec *x, uint32_t *i, bool by_id, struct options *o)
 {
@@ -44,8 +39,8 @@ static bool read_strategy(struct exec *x, uint32_t *i, bool by_id, struct option
 	}
 	const struct arg *next = &x->argv[++*i];
 	o->is_approximate = false;
-	if (*i + 1 < x->argc && (is_word(next, '~') || is_word(next, '='))) {
-		o->is_approximate = is_word(next, '~');
+	if (*i + 1 < x->argc && (stream_arg_is_sign(next, '~') || stream_arg_is_sign(next, '='))) {
+		o->is_approximate = stream_arg_is_sign(next, '~');
 		++*i;
 	}
 	o->trims = true;
@@ -131,7 +126,7 @@ static bool read_options(struct exec *x, bool is_add, struct options *o)
 	for (; i < x->argc; i++) {
 		const struct arg *a = &x->argv[i];
 		bool has_more = i + 1 < x->argc, is_good = true;
-		if (is_add && is_word(a, '*'))
+		if (is_add && stream_arg_is_sign(a, '*'))
 			break;
 		if (has_more && exec_arg_is(a, "maxlen")) {
 			is_good = read_strategy(x, &i, false, o);

@@ -81,4 +81,9 @@ void stream_idempotency_digest(const struct exec *x, uint32_t first, struct idem
 /* If the entry was added before, answers its id and returns true. */
 bool stream_reply_duplicate(struct exec *x, struct stream_edit *ed, const struct idempotency *o);
 
+static inline bool stream_arg_is_sign(const struct arg *a, char c)
+{
+	return a->len == 1 && a->ptr[0] == c;
+}
+
 #endif

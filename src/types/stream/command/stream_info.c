@@ -76,16 +76,6 @@ static void read_fields(struct exec *x, const struct stream *s, const struct str
 
 /* ---- XINFO GROUPS, CONSUMERS ---- */
 
-static const struct stream_group *group_at(struct otree_pos pos)
-{
-	return *(struct stream_group **)otree_item(&stream_group_type, pos);
-}
-
-static const struct stream_consumer *consumer_at(struct otree_pos pos)
-{
-	return *(struct stream_consumer **)otree_item(&stream_consumer_type, pos);
-}
-
 /* Without the one that holds released entries. */
 static uint64_t consumer_count(const struct stream_group *g)
 {
@@ -100,7 +90,7 @@ void run_xinfo_groups(struct exec *x)
 	resp_write_array_head(x->reply, s->groups.count);
 	for (struct otree_pos pos = otree_first(&s->groups); !otree_is_end(pos);
 	     pos = otree_next(&stream_group_type, pos)) {
-		const struct stream_group *g = group_at(pos);
+		const struct stream_group *g = stream_group_at(pos);
 		if (!exec_may_reply(x, g->name_len + GROUP_REPLY_BYTES))
 			return;
 		resp_write_map_head(x->reply, x->resp, 6);
@@ -143,7 +133,7 @@ void run_xinfo_consumers(struct exec *x)
 	resp_write_array_head(x->reply, consumer_count(g));
 	for (struct otree_pos pos = otree_first(&g->consumers); !otree_is_end(pos);
 	     pos = otree_next(&stream_consumer_type, pos)) {
-		const struct stream_consumer *c = consumer_at(pos);
+		const struct stream_consumer *c = stream_consumer_at(pos);
 		if (stream_consumer_is_released(c))
 			continue;
 		if (!exec_may_reply(x, c->name_len + CONSUMER_REPLY_BYTES))
@@ -215,7 +205,8 @@ static bool reply_full_group(struct exec *x, const struct stream *s, const struc
 	resp_write_array_head(x->reply, consumer_count(g));
 	for (struct otree_pos pos = otree_first(&g->consumers); !otree_is_end(pos);
 	     pos = otree_next(&stream_consumer_type, pos)) {
-		if (consumer_at(pos) != nobody && !reply_full_consumer(x, consumer_at(pos), count))
+		if (stream_consumer_at(pos) != nobody &&
+		    !reply_full_consumer(x, stream_consumer_at(pos), count))
 			return false;
 	}
 	return true;
@@ -230,7 +221,7 @@ static void reply_full(struct exec *x, const struct stream *s, uint64_t count)
 	resp_write_array_head(x->reply, s->groups.count);
 	for (struct otree_pos pos = otree_first(&s->groups); !otree_is_end(pos);
 	     pos = otree_next(&stream_group_type, pos)) {
-		if (!reply_full_group(x, s, group_at(pos), count))
+		if (!reply_full_group(x, s, stream_group_at(pos), count))
 			return;
 	}
 }

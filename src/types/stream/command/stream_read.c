@@ -169,11 +169,6 @@ static bool read_options(struct exec *x, struct reading *r)
 
 /* ---- the streams and what is wanted of them ---- */
 
-static bool is_sign(const struct arg *a, char c)
-{
-	return a->len == 1 && a->ptr[0] == c;
-}
-
 static bool refuse_sign(struct exec *x, char c)
 {
 	exec_errorf(x,
@@ -190,18 +185,18 @@ static bool read_after(struct exec *x, uint32_t i, const struct reading *r, stru
 	const struct arg *a = &x->argv[i];
 	src->id = a;
 	const struct stream *s = src->entry ? stream_of(src->entry) : NULL;
-	if (is_sign(a, '$') || is_sign(a, '+')) {
+	if (stream_arg_is_sign(a, '$') || stream_arg_is_sign(a, '+')) {
 		if (r->is_group)
 			return refuse_sign(x, (char)a->ptr[0]);
 		src->after = s ? s->last : STREAM_ID_MIN;
 		/* "+" is the last entry there is. */
-		if (is_sign(a, '+') && s && s->length > 0) {
+		if (stream_arg_is_sign(a, '+') && s && s->length > 0) {
 			src->after = stream_last_id(s);
 			(void)stream_id_decrement(&src->after);
 		}
 		return true;
 	}
-	if (is_sign(a, '>')) {
+	if (stream_arg_is_sign(a, '>')) {
 		if (!r->is_group)
 			exec_error(x, "ERR The > ID can be specified only when calling XREADGROUP "
 				      "using the GROUP <group> <consumer> option.");
@@ -459,22 +454,22 @@ static bool ship_group(struct exec *x, const struct reading *r, const struct sou
 	uint32_t argc = 0;
 	char digits[NUM_I64_MAX];
 	const struct arg *group = &x->argv[r->group_arg];
-	argv[argc++] = exec_word("xreadgroup");
-	argv[argc++] = exec_word("group");
+	argv[argc++] = arg_of_text("xreadgroup");
+	argv[argc++] = arg_of_text("group");
 	argv[argc++] = group[0];
 	argv[argc++] = group[1];
 	if (r->limit > 0) {
-		argv[argc++] = exec_word("count");
+		argv[argc++] = arg_of_text("count");
 		argv[argc] = (struct arg){ (const uint8_t *)digits, 0 };
 		argv[argc++].len = (uint32_t)num_format_i64(digits, r->limit);
 	}
 	if (r->claim_arg) {
-		argv[argc++] = exec_word("claim");
+		argv[argc++] = arg_of_text("claim");
 		argv[argc++] = x->argv[r->claim_arg];
 	}
 	if (r->no_ack)
-		argv[argc++] = exec_word("noack");
-	argv[argc++] = exec_word("streams");
+		argv[argc++] = arg_of_text("noack");
+	argv[argc++] = arg_of_text("streams");
 	argv[argc++] = exec_key_arg(&src->key);
 	argv[argc++] = *src->id;
 	struct buf reply = { 0 };
@@ -526,7 +521,7 @@ static bool wait_for_entries(struct exec *x, const struct reading *r)
 	for (uint32_t i = 0; i < r->count; i++) {
 		const struct source *src = &r->sources[i];
 		char id[2 * NUM_I64_MAX];
-		if (!is_sign(src->id, '$') && !is_sign(src->id, '+'))
+		if (!stream_arg_is_sign(src->id, '$') && !stream_arg_is_sign(src->id, '+'))
 			continue;
 		int n = snprintf(id, sizeof(id), "%llu-%llu", (unsigned long long)src->after.ms,
 				 (unsigned long long)src->after.seq);

@@ -240,4 +240,14 @@ void stream_tell_pending(struct effect_sink *to, const struct effect *base,
 void stream_tell_whose(struct effect *effect, const struct stream_group *g,
 		       const struct stream_consumer *c);
 
+static inline struct stream_group *stream_group_at(struct otree_pos pos)
+{
+	return *(struct stream_group **)otree_item(&stream_group_type, pos);
+}
+
+static inline struct stream_consumer *stream_consumer_at(struct otree_pos pos)
+{
+	return *(struct stream_consumer **)otree_item(&stream_consumer_type, pos);
+}
+
 #endif

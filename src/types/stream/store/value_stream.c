@@ -12,11 +12,6 @@
 /* Where counting blocks stops: from here on a value is freed in steps anyway. */
 enum { BLOCKS_COUNTED_MAX = 4096 };
 
-static struct stream_group *group_at(struct otree_pos pos)
-{
-	return *(struct stream_group **)otree_item(&stream_group_type, pos);
-}
-
 /* ---- freeing --------------------------------------------------------------------------------- */
 
 static uint64_t blocks(const void *value)
@@ -29,7 +24,7 @@ static uint64_t blocks(const void *value)
 	for (struct otree_pos pos = otree_first(&s->groups);
 	     !otree_is_end(pos) && n < BLOCKS_COUNTED_MAX;
 	     pos = otree_next(&stream_group_type, pos))
-		n += 1 + value_ops_stream_group.blocks(group_at(pos));
+		n += 1 + value_ops_stream_group.blocks(stream_group_at(pos));
 	return n;
 }
 
@@ -41,7 +36,7 @@ static void free_node(void *item, void *arg)
 /* Frees the last group, or a part of it. */
 static void shed_group(struct shard *sh, struct stream *s, unsigned n)
 {
-	struct stream_group *g = group_at(otree_last(&s->groups));
+	struct stream_group *g = stream_group_at(otree_last(&s->groups));
 	if (!value_ops_stream_group.shed(sh, g, n))
 		return;
 	const struct stream_name name = { g->name, g->name_len };
@@ -89,7 +84,7 @@ static uint64_t bytes(const struct shard *sh, const void *value, uint64_t sample
 	       otree_bytes(&s->groups, &stream_group_type);
 	for (struct otree_pos pos = otree_first(&s->groups); !otree_is_end(pos);
 	     pos = otree_next(&stream_group_type, pos))
-		sum += stream_group_bytes(sh, group_at(pos));
+		sum += stream_group_bytes(sh, stream_group_at(pos));
 	return sum + (s->idmp != NULL ? value_ops_stream_idmp.bytes(sh, s->idmp, samples) : 0);
 }
 
@@ -117,7 +112,7 @@ static void copy_groups(struct shard *sh, struct stream *to, const struct stream
 	struct stream_group **groups = mem_alloc((from->groups.count + 1) * sizeof(*groups));
 	for (struct otree_pos pos = otree_first(&from->groups); !otree_is_end(pos);
 	     pos = otree_next(&stream_group_type, pos))
-		groups[n++] = stream_group_copy(sh, group_at(pos));
+		groups[n++] = stream_group_copy(sh, stream_group_at(pos));
 	otree_build(sh, &to->groups, &stream_group_type, groups, n);
 	mem_free(groups);
 }
@@ -180,7 +175,7 @@ static void digest(const void *value, uint8_t sum[VALUE_DIGEST_BYTES])
 		digest_idmp(s, sum);
 	for (struct otree_pos pos = otree_first(&s->groups); !otree_is_end(pos);
 	     pos = otree_next(&stream_group_type, pos))
-		stream_group_digest(group_at(pos), sum);
+		stream_group_digest(stream_group_at(pos), sum);
 }
 
 static void emit(struct shard *sh, const struct effect *base, const void *value)
@@ -198,7 +193,7 @@ static void emit(struct shard *sh, const struct effect *base, const void *value)
 	stream_tell_idmp(sh->sink, base, s);
 	for (struct otree_pos pos = otree_first(&s->groups); !otree_is_end(pos);
 	     pos = otree_next(&stream_group_type, pos))
-		stream_group_emit(sh, base, group_at(pos));
+		stream_group_emit(sh, base, stream_group_at(pos));
 }
 
 /* ---- checking -------------------------------------------------------------------------------- */

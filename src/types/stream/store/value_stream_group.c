@@ -15,11 +15,6 @@
 
 enum { PENDING_BYTES_MAX = 32 }; /* of a block for one */
 
-static struct stream_consumer *consumer_at(struct otree_pos pos)
-{
-	return *(struct stream_consumer **)otree_item(&stream_consumer_type, pos);
-}
-
 #define FOR_EACH_CONSUMER(pos, g) \
 	for (struct otree_pos pos = otree_first(&(g)->consumers); !otree_is_end(pos); \
 	     pos = otree_next(&stream_consumer_type, pos))
@@ -52,7 +47,7 @@ static void free_pending(void *item, void *arg)
 /* Frees a leaf of the last consumer's tree, or the consumer; returns the number of blocks. */
 static size_t shed_consumer(struct shard *sh, struct stream_group *g)
 {
-	struct stream_consumer *c = consumer_at(otree_last(&g->consumers));
+	struct stream_consumer *c = stream_consumer_at(otree_last(&g->consumers));
 	const struct stream_name name = { c->name, c->name_len };
 	if (c->pending.count > 0) {
 		(void)otree_shed(sh, &c->pending, &stream_item_type, NULL, NULL);
@@ -88,7 +83,7 @@ uint64_t stream_group_bytes(const struct shard *sh, const struct stream_group *g
 		       g->pending.count * PENDING_BYTES_MAX;
 	FOR_EACH_CONSUMER(pos, g)
 	{
-		const struct stream_consumer *c = consumer_at(pos);
+		const struct stream_consumer *c = stream_consumer_at(pos);
 		sum += arena_usable(sh, c) + otree_bytes(&c->pending, &stream_item_type);
 	}
 	return sum;
@@ -135,7 +130,7 @@ struct stream_group *stream_group_copy(struct shard *sh, const struct stream_gro
 	otree_init(&to->deliveries);
 	FOR_EACH_CONSUMER(pos, from)
 	{
-		consumers[n] = consumer_copy(sh, consumer_at(pos), items + pending);
+		consumers[n] = consumer_copy(sh, stream_consumer_at(pos), items + pending);
 		pending += consumers[n++]->pending.count;
 	}
 	qsort(items, pending, sizeof(*items), compare_by_id);
@@ -155,7 +150,7 @@ void stream_group_digest(const struct stream_group *g, uint8_t sum[VALUE_DIGEST_
 	value_digest_next(sum, g->name, g->name_len, facts, sizeof(facts));
 	FOR_EACH_CONSUMER(pos, g)
 	{
-		const struct stream_consumer *c = consumer_at(pos);
+		const struct stream_consumer *c = stream_consumer_at(pos);
 		const int64_t times[] = { c->seen_ms, c->active_ms };
 		value_digest_next(sum, c->name, c->name_len, times, sizeof(times));
 	}

@@ -42,15 +42,6 @@ bool bitmap_offset(struct exec *x, uint32_t i, unsigned width, bool may_count_fi
 	return true;
 }
 
-static uint64_t length_of(const struct entry *e)
-{
-	char digits[NUM_I64_MAX];
-	uint64_t len = 0;
-	if (e)
-		(void)entry_string(e, digits, &len);
-	return len;
-}
-
 bool bitmap_may_write(struct exec *x, const struct entry *e, uint64_t last_bit, bool *ret_grows)
 {
 	uint64_t wanted = last_bit / BYTE_BITS + 1;
@@ -58,14 +49,14 @@ bool bitmap_may_write(struct exec *x, const struct entry *e, uint64_t last_bit, 
 		return false;
 	if (wanted > exec_string_max(x)) /* a field that begins inside the limit */
 		return offset_is_wrong(x);
-	*ret_grows = wanted > length_of(e);
+	*ret_grows = wanted > string_length(e);
 	return !*ret_grows || mut_string_extend_block(x->sh, e, wanted) ||
 	       exec_may_hold_string(x, wanted);
 }
 
 void bitmap_end_write(struct exec *x, const struct key *k, struct entry *e, uint64_t last_bit)
 {
-	uint64_t len = length_of(e), wanted = last_bit / BYTE_BITS + 1;
+	uint64_t len = string_length(e), wanted = last_bit / BYTE_BITS + 1;
 	if (wanted > len || entry_encoding(e) != ENCODING_RAW) {
 		uint64_t end = wanted > len ? wanted : len;
 		replicated_intend_bits(x->sh, end * BYTE_BITS, 0);

@@ -121,15 +121,6 @@ static bool length_is_allowed(struct exec *x, const struct entry *e, uint64_t be
 	       exec_may_hold_string(x, before + more);
 }
 
-static uint64_t length_of(const struct entry *e)
-{
-	char digits[NUM_I64_MAX];
-	uint64_t len = 0;
-	if (e)
-		(void)entry_string(e, digits, &len);
-	return len;
-}
-
 void run_append(struct exec *x)
 {
 	struct key k;
@@ -138,7 +129,7 @@ void run_append(struct exec *x)
 	struct entry *e = exec_lookup_write(x, &k);
 	if (!exec_is_string(x, e))
 		return;
-	uint64_t len = length_of(e);
+	uint64_t len = string_length(e);
 	if (e && !length_is_allowed(x, e, len, a->len))
 		return;
 	if (!e)
@@ -165,7 +156,7 @@ void run_setrange(struct exec *x)
 	struct entry *e = exec_lookup_write(x, &k);
 	if (!exec_is_string(x, e))
 		return;
-	uint64_t len = length_of(e), end = (uint64_t)offset + a->len;
+	uint64_t len = string_length(e), end = (uint64_t)offset + a->len;
 	if (a->len == 0) {
 		resp_write_int(x->reply, (int64_t)len);
 		return;

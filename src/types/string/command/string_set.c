@@ -134,15 +134,15 @@ static bool ship_to(struct exec *x, unsigned shard, uint32_t first, uint32_t end
 	}
 	if (argc == 2)
 		return true;
-	argv[0] = exec_word("msetex");
+	argv[0] = arg_of_text("msetex");
 	(void)num_format_i64(count, (argc - 2) / 2);
-	argv[1] = exec_word(count);
+	argv[1] = arg_of_text(count);
 	if (expire_ms == TTL_KEEP) {
-		argv[argc++] = exec_word("keepttl");
+		argv[argc++] = arg_of_text("keepttl");
 	} else if (expire_ms != TTL_NONE) {
 		(void)num_format_i64(expire, (int64_t)expire_ms);
-		argv[argc++] = exec_word("pxat");
-		argv[argc++] = exec_word(expire);
+		argv[argc++] = arg_of_text("pxat");
+		argv[argc++] = arg_of_text(expire);
 	}
 	return exec_ship(x, &its, COMMAND_msetex, argc, argv, NULL);
 }

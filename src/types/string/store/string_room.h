@@ -2,10 +2,21 @@
 #ifndef BULKHEAD_TYPES_STRING_STORE_STRING_ROOM_H
 #define BULKHEAD_TYPES_STRING_STORE_STRING_ROOM_H
 
+#include "bulkhead/base/num.h"
 #include "bulkhead/store/mutate.h"
 
 /* Returns true if `e` is a long string whose block takes `len` bytes, or has been extended to take
  * them. A change then needs no memory for a second copy. It has no effect; `e` may be NULL. */
 bool mut_string_extend_block(struct shard *sh, const struct entry *e, uint64_t len);
+
+/* Returns 0 for NULL. */
+static inline uint64_t string_length(const struct entry *e)
+{
+	char digits[NUM_I64_MAX];
+	uint64_t len = 0;
+	if (e)
+		(void)entry_string(e, digits, &len);
+	return len;
+}
 
 #endif

@@ -1,5 +1,4 @@
 /* Commands on single members of a sorted set. */
-#include <string.h>
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/resp/writer.h"

@@ -113,9 +113,9 @@ static void pop_foreign(struct exec *x, const struct key *k, bool is_max, int64_
 	char digits[NUM_I64_MAX];
 	size_t len = num_format_i64(digits, n);
 	const struct arg argv[] = {
-		exec_word("zmpop"), exec_word("1"),
-		exec_key_arg(k),    exec_word(is_max ? "max" : "min"),
-		exec_word("count"), { (const uint8_t *)digits, (uint32_t)len }
+		arg_of_text("zmpop"), arg_of_text("1"),
+		exec_key_arg(k),      arg_of_text(is_max ? "max" : "min"),
+		arg_of_text("count"), { (const uint8_t *)digits, (uint32_t)len }
 	};
 	(void)exec_ship(x, k, COMMAND_zmpop, 6, argv, x->reply);
 }
@@ -215,7 +215,7 @@ static void pop_one(struct exec *x, const struct key *k, struct entry *e, bool i
 
 static void pop_one_foreign(struct exec *x, const struct key *k, bool is_max)
 {
-	const struct arg argv[] = { exec_word(is_max ? "zpopmax" : "zpopmin"), exec_key_arg(k) };
+	const struct arg argv[] = { arg_of_text(is_max ? "zpopmax" : "zpopmin"), exec_key_arg(k) };
 	struct buf reply = { 0 };
 	struct resp_head head;
 	if (exec_ship(x, k, is_max ? COMMAND_zpopmax : COMMAND_zpopmin, 2, argv, &reply) &&

@@ -34,10 +34,7 @@ void zset_table_fini(struct zset_table *t)
 
 void zset_table_add(struct zset_table *t, const struct zset_element *member)
 {
-	if (t->n == t->cap) {
-		t->cap = t->cap != 0 ? t->cap * 2 : ELEMENTS_MIN;
-		t->elements = mem_realloc(t->elements, t->cap * sizeof(*t->elements));
-	}
+	MEM_MAKE_ROOM(t->elements, t->n, t->cap, ELEMENTS_MIN);
 	struct zset_element *e = &t->elements[t->n++];
 	*e = *member;
 	e->bytes = kept_text(&t->texts, member->bytes, member->len);

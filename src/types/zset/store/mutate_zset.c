@@ -60,11 +60,6 @@ static void emit(const struct target *t, enum effect_kind kind, const struct zse
 
 /* --- packs ---------------------------------------------------------------------------------- */
 
-static const uint8_t *next_pair(const struct pack *pk, const uint8_t *at)
-{
-	return pack_next(pk, pack_next(pk, at));
-}
-
 /* The first pair that is not before the element, or NULL. */
 static const uint8_t *pack_lower(const struct pack *pk, const struct zset_element *element)
 {

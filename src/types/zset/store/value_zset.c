@@ -32,11 +32,6 @@ static void emit_element(struct shard *sh, const struct effect *base,
 
 /* --- packs ---------------------------------------------------------------------------------- */
 
-static const uint8_t *next_pair(const struct pack *pk, const uint8_t *at)
-{
-	return pack_next(pk, pack_next(pk, at));
-}
-
 static void *pack_copy(struct shard *sh, const void *value)
 {
 	const struct pack *pk = value;

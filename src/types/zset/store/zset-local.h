@@ -65,4 +65,10 @@ bool zset_direct_range(const struct read_entry *e, const struct read_range *r,
 		       struct read_element *ret);
 extern const struct element_ops zset_elements;
 
+/* Skips a member and its score. */
+static inline const uint8_t *next_pair(const struct pack *pk, const uint8_t *at)
+{
+	return pack_next(pk, pack_next(pk, at));
+}
+
 #endif

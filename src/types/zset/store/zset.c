@@ -203,11 +203,6 @@ bool zset_score(const struct entry *e, const void *member, uint64_t len, double 
 	return m != NULL;
 }
 
-static const uint8_t *next_pair(const struct pack *pk, const uint8_t *at)
-{
-	return pack_next(pk, pack_next(pk, at));
-}
-
 bool zset_rank(const struct entry *e, const void *member, uint64_t len, uint64_t *ret_rank,
 	       double *ret_score)
 {
