@@ -366,7 +366,7 @@ def test_a_pop_takes_no_job_before_its_proxy_has_seen_the_close(make_cluster, le
 def test_a_delayed_pop_of_a_half_closed_client_takes_only_an_earlier_job(make_cluster, is_there):
     """The pop is still in the socket, behind a command that suspends the client."""
     node = make_cluster(shards=2, proxies=2)
-    consumers, (admin, *_) = connect_to_each(node, len(POPS))
+    (near, *consumers), (admin, *_) = connect_to_each(node, len(POPS) + 1)
     for consumer, (push, pop) in zip(consumers, POPS):
         empty_the_queues(admin, push)
         if is_there:
@@ -376,8 +376,8 @@ def test_a_delayed_pop_of_a_half_closed_client_takes_only_an_earlier_job(make_cl
             await_event("it is suspended", lambda: b"cmd=info" in call(admin, "CLIENT", "LIST"))
             pipeline(consumer, pop, ("ECHO", "after"))
             consumer.sock.shutdown(socket.SHUT_WR)
-            for _ in range(2):  # its proxy has stopped reading it
-                call(admin, "CLIENT", "LIST")
+            for _ in range(2):  # its proxy has polled its sockets, and that turn has ended
+                call(near, "PING")
             if not is_there:
                 call(admin, *map(str, push))
         replies = receive(consumer.sock, lambda data: False)
