@@ -5,8 +5,8 @@ from pathlib import Path
 import pytest
 
 TOP = Path(__file__).resolve().parents[2]
-QUICK = {"unit", "simulator", "process_quick", "integration_quick", "real_time_quick"}
-COMPILERS = {"build_asan", "build_fault", "build_release", "sanitize", "fault", "unit", "lint", "model", "fuzz", "tools",
+QUICK = {"build_unit", "unit", "simulator", "process_quick", "integration_quick", "real_time_quick"}
+COMPILERS = {"build_unit", "build_asan", "build_fault", "build_release", "sanitize", "fault", "unit", "lint", "model", "fuzz", "tools",
              "simulator"}
 SERVERS = {"process_quick", "process_rest", "integration_quick", "integration_rest", "integration_asan", "fault_steps", "upgrade",
            "redis_tcl", "extremes", "simulator_fault", "real_time_quick", "real_time_rest"}
@@ -100,20 +100,20 @@ def test_wrong_arguments_run_nothing(stubbed, arguments):
 def test_ci_is_the_quick_tier_and_then_the_rest_of_the_full_run(stubbed):
     full, full_runs = run_recorded(stubbed, "scripts/test", "--full")
     ci, ci_runs = run_recorded(stubbed, ".ci/run")
-    assert full == ci == (0, "24 passed, 0 failed, 0 skipped")
+    assert full == ci == (0, "25 passed, 0 failed, 0 skipped")
     assert sorted(full_runs) == sorted(ci_runs) == sorted(COMPILERS | SERVERS)
     assert set(ci_runs[:len(QUICK)]) == QUICK
     assert (stubbed.path / "deps").read_text().split() == ["--test", "--quick", "--test"]
 
 
-def test_no_server_runs_beside_a_compiler(tree):
-    tree.script("scripts/lint", "sleep 1; echo lint >>runs; echo ok it")  # while the other lane is free
-    tree.script("scripts/test-redis-tcl", "echo redis_tcl >>runs")
-    assert run_recorded(tree, "scripts/test", "redis_tcl", "lint")[1] == ["lint", "redis_tcl"]
+def test_only_stages_without_deadlines_have_idle_priority(tree):
+    for name in ("scripts/lint", "scripts/test-redis-tcl"):
+        tree.script(name, "chrt --pid $$ | grep -o 'SCHED_[A-Z]*' >>runs")
+    assert run_recorded(tree, "scripts/test", "redis_tcl", "lint")[1] == ["SCHED_IDLE", "SCHED_OTHER"]
 
 
-def test_no_stage_runs_beside_the_tests_that_need_real_time(tree):
-    tree.script("scripts/test-redis-tcl", "sleep 2; echo redis_tcl >>runs")  # while the other lane is free
+def test_no_test_runs_beside_those_that_need_real_time(tree):
+    tree.script("scripts/test-redis-tcl", "echo redis_tcl >>runs")  # much sooner than pytest, if it ran beside it
     tree.write("tests/process/test_it.py", """import pytest
 @pytest.mark.real_time
 def test_real():
@@ -123,7 +123,7 @@ def test_simulated():
     assert False
 """)
     tree.write("tests/quick.list", "process/test_it.py::test_real\nprocess/test_it.py::test_simulated\n")
-    assert run_recorded(tree, "scripts/test", "real_time_quick", "redis_tcl")[1] == ["redis_tcl", "real"]
+    assert run_recorded(tree, "scripts/test", "real_time_quick", "redis_tcl")[1] == ["real", "redis_tcl"]
     assert (tree.path / ".build/test-logs/real_time_quick.figures").read_text().startswith("1 0 0 ")
 
 
@@ -131,7 +131,7 @@ def test_simulated():
 def test_a_failure_in_either_tier_fails_ci_and_is_repeated(stubbed, failures, builds):
     for name in failures:
         stubbed.write(name, "1")
-    assert summary(stubbed.run(".ci/run")) == (1, f"{24 - len(failures)} passed, {len(failures)} failed, 0 skipped")
+    assert summary(stubbed.run(".ci/run")) == (1, f"{25 - len(failures)} passed, {len(failures)} failed, 0 skipped")
     for name in failures:
         (stubbed.path / name).unlink()
     assert sorted(run_recorded(stubbed, "scripts/test", "--failed")[1]) == sorted(failures + builds)
