@@ -231,8 +231,11 @@ enum evict_result eviction_run(struct worker *w, uint64_t budget_us)
 	uint64_t deadline = clock_mono_ns() + budget_us * 1000;
 	do {
 		unsigned shard = own->is_freeing ? w->index : freeing_shard(w);
-		if (shard == NO_SHARD && !is_futile(w))
-			shard = choose_shard(w);
+		if (shard == NO_SHARD) {
+			/* In this order, because a shard can become unresponsive in between. */
+			const unsigned chosen = choose_shard(w);
+			shard = is_futile(w) ? NO_SHARD : chosen;
+		}
 		if (shard == NO_SHARD) {
 			usage_refresh(w); /* another shard may just have evicted its last key */
 			bool is_full =
