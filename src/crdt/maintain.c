@@ -151,7 +151,7 @@ static enum refusal sample(struct replica *r, void *arg)
 {
 	struct sampling *s = arg;
 	struct bucket b = { .names = replica_buffer(r) };
-	r->sh->tx.fixed_stamp = tx_stamp(r->sh);
+	r->sh->tx.fixed_stamp = tx_stamp_unchanged(r->sh);
 	while (s->sweep.seen < SAMPLE && walk_next(r, s->walk, s->hidden, &b)) {
 		for (struct wire in = wire_of(slice_of_buf(b.names)); in.left > 0;)
 			sweep_key(r, s, b.db, key_in_partition(b.partition, wire_bytes(&in)));

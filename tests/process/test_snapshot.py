@@ -8,6 +8,7 @@ import shutil
 import signal
 import sys
 import threading
+import time
 
 import pytest
 import redis
@@ -117,6 +118,18 @@ def test_strings_of_the_maximum_length_are_loaded(make_cluster):
     assert client.get("dense") == value and client.pexpiretime("dense") == at_ms
     assert client.bitpos("sparse", 1) == (8 << 20) - 1
     assert cluster.stop() == 0
+
+
+@pytest.mark.parametrize("writers", ["primary", "any"])
+def test_an_idle_member_counts_no_changes(make_mesh, writers):
+    """Otherwise its save points would write the same file again and again."""
+    mesh = make_mesh([1, 1], writers=writers, rdb_on_save="yes")
+
+    def changes_after(seconds):
+        time.sleep(seconds)
+        return [persistence(node.client())["rdb_changes_since_last_save"] for node in mesh]
+
+    await_event("5 s without a change", lambda: changes_after(0) == changes_after(5))
 
 
 def test_every_kind_of_write_is_a_change(make_cluster):

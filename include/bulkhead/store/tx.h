@@ -236,6 +236,8 @@ void tx_readers_resume(struct shard *sh);
 /* Next stamp: ms since 2024-01-01 (41) | logical (11) | actor (12), larger than every stamp
  * given out before. In a transaction; reads shard_steady_ms(). */
 uint64_t tx_stamp(struct shard *sh);
+/* The same, but it does not count as a change of the data, so no save becomes due. */
+uint64_t tx_stamp_unchanged(struct shard *sh);
 #define TX_STAMP_EPOCH_MS 1704067200000ull
 enum { TX_STAMP_MS_SHIFT = 23 };
 

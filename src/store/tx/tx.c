@@ -393,10 +393,9 @@ void tx_unprepare(struct shard *sh, const struct tx_savepoint *point)
 	tx_rollback_to(sh, point);
 }
 
-uint64_t tx_stamp(struct shard *sh)
+uint64_t tx_stamp_unchanged(struct shard *sh)
 {
 	enum { ACTOR_BITS = 12, LOGICAL_BITS = 11 };
-	sh->page->changes++;
 	if (sh->tx.fixed_stamp != 0)
 		return sh->tx.fixed_stamp;
 	uint64_t now_ms = shard_steady_ms(sh);
@@ -408,6 +407,12 @@ uint64_t tx_stamp(struct shard *sh)
 	tx_touch_quiet(sh, &sh->page->hlc, sizeof(sh->page->hlc));
 	sh->page->hlc = stamp;
 	return stamp;
+}
+
+uint64_t tx_stamp(struct shard *sh)
+{
+	sh->page->changes++;
+	return tx_stamp_unchanged(sh);
 }
 
 void tx_stamp_seen(struct shard *sh, uint64_t stamp)
