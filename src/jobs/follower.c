@@ -360,6 +360,10 @@ void follower_check_health(const struct node *node, struct health *h)
 			   node->settings.replicaof,
 			   node->settings.replica_serve_stale_data ? "read old data"
 								   : "get MASTERDOWN");
+	else if (clock_mono_ms() > link->heard_ms + FOLLOWER_SILENCE_MS)
+		health_add(h, HEALTH_MASTER_LINK_DOWN, "the follower process stands still",
+			   "nothing has arrived from the master %s for %d s, clients read old data",
+			   node->settings.replicaof, FOLLOWER_SILENCE_MS / 1000);
 	if (link->skipped > 0)
 		health_add(h, HEALTH_REPLICA_INCOMPLETE,
 			   amount(link->skipped, "keys or commands").text,

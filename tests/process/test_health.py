@@ -15,6 +15,7 @@ from harness import await_event
 from monitoring import parse, request
 from support.disks import file_size_limit
 from support.health import await_conditions, conditions
+from support.processes import stopped_pid
 
 ROWS = re.findall(r'^CONDITION\(\w+, "(\w+)", (\w+)\)', (harness.TOP / "include/bulkhead/supervisor/conditions.def").read_text(), re.M)
 SEVERITY = {name: "error" if severity == "ERROR" else "warning" for name, severity in ROWS}
@@ -212,6 +213,17 @@ def test_a_missing_master_is_a_warning(make_cluster):
     await_event("the cause", lambda: "refused" in conditions(node)[0]["detail"], every=0.02)
     node.client().execute_command("REPLICAOF", "NO", "ONE")
     await_conditions(node)
+
+
+def test_a_follower_that_stands_still_is_a_warning(make_cluster):
+    master, node = make_cluster(shards=1), make_cluster(shards=1)
+    node.client().execute_command("REPLICAOF", "127.0.0.1", master.port)
+    await_event("it follows", lambda: node.status().get("replica", {}).get("state") == "connected")
+    with stopped_pid(node.status()["replica"]["pid"]):
+        await_event("health says so", lambda: "stands still" in str(conditions(node)), seconds=120, every=5)
+        await_conditions(node, "master_link_down")
+    await_conditions(node)
+    node.client().execute_command("REPLICAOF", "NO", "ONE")
 
 
 def test_a_peer_that_is_down_is_a_warning(make_mesh):

@@ -7,6 +7,7 @@
 #include <stdint.h>
 
 enum { FOLLOWER_FD = 3, FOLLOWER_URL_MAX = 4096, FOLLOWER_WHY_MAX = 512 };
+enum { FOLLOWER_SILENCE_MS = 60000 }; /* a living master says something every ten seconds */
 
 /* A file in the data directory, and its first line while the data is half of a full sync. */
 #define FOLLOWER_FILE_NAME "bulkhead.replica"

@@ -34,7 +34,6 @@
 enum {
 	TICK_MS = 100,
 	ACK_MS = 1000,
-	SILENCE_MS = 60000, /* a living source says something every ten seconds */
 	ASK_MS = 5000,
 	HUNG_MS = 1000, /* without an answer or data: REPLICAOF stops waiting for the master */
 	WAL_POLL_MS = 10,
@@ -277,7 +276,7 @@ static bool is_over(const struct source *s)
 {
 	return s->im->failure[0] || s->im->server->failure[0] || is_at_end(s) ||
 	       import_interrupts > 1 || (import_interrupts > 0 && s->phase != PHASE_STREAM) ||
-	       clock_mono_ms() - s->heard_ms > SILENCE_MS;
+	       clock_mono_ms() - s->heard_ms > FOLLOWER_SILENCE_MS;
 }
 
 static size_t fill(void *arg, void *dst, size_t n)
