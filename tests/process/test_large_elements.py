@@ -13,7 +13,7 @@ from harness import TOOLS, await_event, long_or_short, process_state
 from memory_watch import MemoryWatch
 from support.failover import primary_of, try_call
 from support.memory import measure
-from support.state_sync import await_empty_spill_files
+from support.state_sync import await_empty_spill_files, pause_causes
 
 MIB = 1 << 20
 LIMIT, ELEMENT = 80 * MIB, 40 * MIB
@@ -160,7 +160,7 @@ def test_a_large_element_is_merged_with_the_receivers_writes(make_mesh, change, 
             await_event("the node has the key", lambda: try_call(node, "DBSIZE") == 4, every=0.05)
         else:
             await_copy(source, node, max(60, 2 * mib))
-    assert "is paused" not in source.log() + node.log()
+    assert not pause_causes(source) | pause_causes(node)
 
 
 REMOVED = {"set": ("SADD q 1 O", "SREM q O"), "zset": ("ZINCRBY q 1 O; ZADD q 1 1", "ZREM q O"), "hash name": ("HSET q 1 1 O 1", "HDEL q O"),

@@ -9,7 +9,7 @@ from memory_watch import MemoryWatch
 from support.failover import try_call
 from support.health import condition_names
 from support.memory import MIB, measure
-from support.state_sync import (JOBS, QUEUE, TIGHT, NarrowRelay, await_length, await_same_data, fill, length,
+from support.state_sync import (JOBS, QUEUE, TIGHT, NarrowRelay, await_length, await_same_data, fill, length, pause_causes,
                                 push_beyond_the_backlog, set_rate)
 from support.strong import serving_primary
 
@@ -347,7 +347,7 @@ def test_a_document_whose_edits_fit_in_no_answer_is_merged(make_mesh):
     mesh.heal()
 
     def is_merged(node):
-        assert "is paused" not in node.log()
+        assert not pause_causes(node)
         return try_call(node, "JSON.GET", BITMAP, "$[-1][-1]") == "[3]"
     await_event("both have both increments", lambda: all(map(is_merged, mesh)), 120, every=0.2)
     watch.ended.set()

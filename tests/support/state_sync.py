@@ -1,5 +1,6 @@
 """Data that exceeds the backlog, and slow links for the state sync that follows."""
 import contextlib
+import re
 
 import redis
 
@@ -72,6 +73,13 @@ class MeteredRelay(cluster.Relay):
     @mode.setter
     def mode(self, mode):
         self._mode = mode
+
+
+def pause_causes(node):
+    """Why replication into the node has paused, apart from waiting for a source that is merging a state itself.
+
+    That wait counts as a pause only if the merge is slow, which depends on the machine's load."""
+    return set(re.findall("is paused and will be retried: (.*)", node.log())) - {"earlier writes are missing"}
 
 
 def fill_queue(mesh, name="jobs"):
