@@ -625,6 +625,7 @@ EXTRA_DIST += \
 	tests/model/fence.pml \
 	tests/model/order.pml \
 	tests/model/primary.pml \
+	tests/model/failover.pml \
 	tests/model/consensus.pml \
 	tests/model/copy.pml \
 	tests/model/release.pml \
@@ -927,6 +928,7 @@ EXTRA_DIST += \
 	tests/process/test_unsent_definitions.py \
 	tests/process/test_upgrade.py \
 	tests/process/test_virtual_clock.py \
+	tests/process/test_wait_history.py \
 	tests/process/test_wakeups.py \
 	tests/process/tx_kill.c \
 	tests/process/virtual_clock.py \

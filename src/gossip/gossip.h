@@ -59,7 +59,7 @@ struct gossip {
 	struct mesh_time now;
 	uint64_t accept_after_us, status_due_us, load_due_us, trim_due_us;
 	uint64_t commands, commanded_us; /* of the proxies' clients, and when that last changed */
-	uint64_t acked_version, routes_version, depositions; /* of the mesh, as published */
+	uint64_t acked_version, routes_version; /* of the mesh, as published */
 	bool is_stopping;
 	uint64_t failover_order[BH_PROXIES_MAX]; /* the last that was handled */
 	struct member_table membership;          /* as last exchanged with the supervisor */

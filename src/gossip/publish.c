@@ -1,8 +1,8 @@
 /* The writer of the gossip page (mesh/page.h). */
-#include "bulkhead/base/clock.h"
 #include "bulkhead/ipc/doorbell.h"
 #include "bulkhead/mesh/barrier.h"
 #include "bulkhead/mesh/clock_check.h"
+#include "bulkhead/mesh/own_writes.h"
 #include "bulkhead/mesh/torn.h"
 #include "bulkhead/mesh/unsent.h"
 #include "bulkhead/mesh/user_sources.h"
@@ -36,8 +36,24 @@ bool publish_has_new_acks(const struct gossip *g)
 	const struct gossip_definition_acks *acks =
 		&g->page->definition_acks[g->page->acks_version & 1];
 	return mesh_acked_version(g->mesh) != g->acked_version ||
-	       mesh_depositions(g->mesh) != g->depositions ||
 	       mesh_users_committed(g->mesh) != acks->users_committed;
+}
+
+static void publish_losses(struct gossip *g)
+{
+	struct gossip_losses *losses = &g->page->losses;
+	struct mesh_loss loss;
+	if (!mesh_take_loss(g->mesh, &loss))
+		return;
+	const uint64_t now_ms = g->now.mono_us / 1000, latest_ms = losses->latest_ms;
+	const uint64_t found_ms = now_ms > latest_ms ? now_ms : latest_ms + 1;
+	do {
+		struct gossip_loss *words = &losses->of[loss.partition];
+		words->previous_ms = words->found_ms;
+		words->kept_us = loss.kept_us;
+		words->found_ms = found_ms;
+	} while (mesh_take_loss(g->mesh, &loss));
+	losses->latest_ms = found_ms;
 }
 
 void publish_acks(struct gossip *g)
@@ -45,11 +61,9 @@ void publish_acks(struct gossip *g)
 	const uint64_t version = g->page->acks_version + 1;
 	struct gossip_acks *acks = &g->page->acks[version & 1];
 	struct gossip_definition_acks *definitions = &g->page->definition_acks[version & 1];
+	const struct partset unsettled = mesh_unsettled_partitions(g->mesh);
 	unsigned peers = 0;
-	if (mesh_depositions(g->mesh) != g->depositions) {
-		g->page->deposed_ms = clock_mono_ms();
-		g->depositions = mesh_depositions(g->mesh);
-	}
+	publish_losses(g);
 	for (unsigned slot = 0; slot < MESH_PEERS_MAX; slot++) {
 		if (mesh_slot_node(g->mesh, slot) == 0)
 			continue;
@@ -59,7 +73,8 @@ void publish_acks(struct gossip *g)
 			atomic_store_explicit(&acks->durable[peers][i],
 					      mesh_durable(g->mesh, slot, i), memory_order_relaxed);
 		}
-		const struct partset holds = mesh_slot_partitions(g->mesh, slot);
+		const struct partset holds =
+			partset_without(mesh_slot_partitions(g->mesh, slot), &unsettled);
 		for (unsigned i = 0; i < PARTSET_WORDS; i++)
 			atomic_store_explicit(&acks->holds[peers][i], holds.word[i],
 					      memory_order_relaxed);

@@ -48,6 +48,7 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/primary/handover.c \
 	src/mesh/primary/leaders.c \
 	src/mesh/primary/mode.c \
+	src/mesh/primary/own_writes.c \
 	src/mesh/primary/primary.c \
 	src/mesh/primary/priority.c \
 	src/mesh/primary/quorum.c \

@@ -110,6 +110,7 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/reply/pending.c \
 	src/proxy/reply/reply.c \
 	src/proxy/reply/unsaved.c \
+	src/proxy/reply/written.c \
 	src/proxy/report/client_registry.c \
 	src/proxy/report/figures.c \
 	src/proxy/report/hotkeys.c \

@@ -260,16 +260,18 @@ enum grouping {
 	GROUPING_SPECULATIVE, /* always: it may block, or follows a member that may */
 };
 
-/* The partitions that a client has written, for WAIT in cluster mode. */
+enum written_state { WRITTEN_SOUND, WRITTEN_LOST, WRITTEN_REPORTED };
+
+/* The partitions that a client has written, for WAIT in cluster mode (reply/written.h). */
 struct written {
-	struct partset recent;   /* since its last WAIT */
-	struct partset earlier;  /* before that */
-	unsigned earlier_count;  /* the reply of that WAIT */
-	bool has_scripts;        /* since its last WAIT */
-	bool is_uncertain;       /* a failover may have lost the unconfirmed writes */
-	bool is_warned;          /* a WAIT has said so since its last write */
-	uint64_t unconfirmed_ms; /* the time of its first write that no WAIT has confirmed, or 0 */
+	struct partset recent;      /* since its last WAIT */
+	struct partset earlier;     /* before that */
+	uint32_t earlier_count;     /* the reply of that WAIT */
+	uint16_t state;             /* enum written_state */
+	uint16_t has_scripts;       /* since its last WAIT */
 	uint64_t undeclared_writes; /* of all shards, before the first of those scripts */
+	uint64_t answered_us;       /* all writes had run by then; or WRITTEN_UNANSWERED */
+	uint64_t reviewed_ms;       /* `state` accounts for the losses found up to then */
 };
 
 struct client {

@@ -355,7 +355,7 @@ def test_a_proxy_that_waits_for_its_start_can_be_restarted(make_cluster):
 
 
 RECORD = 24 + 64 * 16  # where the first struct record_head begins
-FIELDS = RECORD + 200
+FIELDS = RECORD + 296
 DAMAGE = [("header", 0, b"x"), ("socket", RECORD, bytes(8)), ("client id", RECORD + 8, struct.pack("Q", 1 << 40)),
           ("time", RECORD + 16, b"\xff" * 8), ("watch", RECORD + 56, b"\xff"), ("flags", RECORD + 104, b"\xff" * 4),
           ("database", RECORD + 116, b"\xff"), ("protocol", RECORD + 120, b"\4"), ("command", RECORD + 128, b"\xff" * 2),

@@ -656,44 +656,6 @@ def test_cluster_mode(make_mesh):
     assert saved(old) == [["SET {t}session two", "SET {t}other 1"]]
 
 
-@pytest.mark.parametrize("wait, restart", [("WAIT 1", None), ("WAITAOF 1 1", None), ("WAIT 1", "restart proxy 0"), ("WAIT 1", "upgrade")])
-def test_a_wait_confirms_no_write_that_the_successor_rejects(make_mesh, wait, restart):
-    """In cluster mode the connections outlast the failover. One waits through it, and one only afterwards."""
-    mesh = make_mesh([1, 2, 1], relayed=True, writers="primary", cluster_enabled="yes", failover_quorum=1)
-    await_spread(mesh)
-    old = owner_of(mesh, "{t}")
-    rest, confirmed = [node for node in mesh if node is not old], (1, 2, [1, 1], [1, 2])
-    with connection(old.port) as early, connection(old.port) as late, connection(old.port) as safe:
-        assert ask(safe, "SET", "{t}session", "one") == "OK" and ask(safe, *wait.split(), 0) in confirmed
-        mesh.partition([old], rest)
-        assert ask(early, "SET", "{t}session", "two") == ask(late, "SET", "{t}session", "three") == "OK"
-        early.send_command(*wait.split(), 0)
-        assert ask(late, *wait.split(), 1) not in confirmed
-        await_event("another node has the slot", lambda: any(call(n, "DEL", "{t}session") == 1 for n in rest), every=0.05)
-        mesh.heal()
-        await_event("the slot is back", lambda: call(old, "EXISTS", "{t}session") == 0, every=0.05)
-        with pytest.raises(redis.ResponseError, match="UNCERTAIN"):
-            early.read_response()
-        if restart:
-            old.ctl(*restart.split())
-        for link in late, late, early:  # clients repeat a WAIT that has failed
-            assert "UNCERTAIN" in str(ask(link, *wait.split(), 0))
-        assert ask(safe, *wait.split(), 0) in confirmed
-        for link in early, late, safe:
-            await_event("it takes a write", lambda link=link: ask(link, "SET", "{t}new", 1) == "OK", every=0.05)
-            assert ask(link, *wait.split(), 0) in confirmed
-
-
-def test_a_wait_outlasts_a_handover_in_cluster_mode(make_mesh):
-    mesh = make_mesh([1, 2, 1], writers="primary", cluster_enabled="yes")
-    await_spread(mesh)
-    old = owner_of(mesh, "{t}")
-    with connection(old.port) as link:
-        assert ask(link, "SET", "{t}session", "one") == "OK"
-        await_event("it hands over", lambda: old.ctl("cluster", "failover", check=False).returncode == 0, every=0.1)
-        assert ask(link, "WAIT", 2, 0) == 2
-
-
 def test_a_replica_shows_no_part_of_a_transaction(make_mesh):
     mesh = make_mesh([2, 2], writers="primary")
     primary = primary_of(mesh)

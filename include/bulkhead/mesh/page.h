@@ -44,7 +44,8 @@ struct gossip_acks {
 	_Atomic uint64_t node_id[MESH_PEERS_MAX];                 /* mesh_slot_node() */
 	_Atomic uint64_t position[MESH_PEERS_MAX][BH_SHARDS_MAX]; /* mesh_acked() */
 	_Atomic uint64_t durable[MESH_PEERS_MAX][BH_SHARDS_MAX];  /* mesh_durable() */
-	_Atomic uint64_t holds[MESH_PEERS_MAX][PARTSET_WORDS];    /* mesh_slot_partitions() */
+	/* mesh_slot_partitions(), without mesh_unsettled_partitions() */
+	_Atomic uint64_t holds[MESH_PEERS_MAX][PARTSET_WORDS];
 };
 
 /* The rest of struct gossip_acks. It counts only if it has the current acks_version, since the
@@ -72,6 +73,18 @@ struct gossip_closed {
 	_Atomic uint64_t word[PARTSET_WORDS];
 };
 
+/* The latest struct mesh_loss of a partition. A reader loads the members in this order, and the
+ * writer stores them in the reverse. The times are monotonic, and 0 means never. */
+struct gossip_loss {
+	_Atomic uint64_t found_ms, kept_us;
+	_Atomic uint64_t previous_ms; /* the `found_ms` of the loss before */
+};
+
+struct gossip_losses {
+	_Atomic uint64_t latest_ms; /* the highest `found_ms`; stored after it, and always rises */
+	struct gossip_loss of[BH_PARTITIONS];
+};
+
 /* Clients match its beginning, and retry. */
 #define ERR_TORN \
 	"LOADING Redis is loading the dataset in memory: the rest of a transaction is missing"
@@ -93,9 +106,7 @@ struct gossippage {
 	struct gossip_definition_acks definition_acks[2];
 	_Atomic uint64_t term_ms; /* mesh_term_ms(); stored before the routes of that term */
 	_Alignas(64) struct gossip_closed closed;
-	/* clock_mono_ms() when mesh_depositions() last rose, or 0. The clock is read after the
-	 * routes that show the loss are published, and stored before the next acknowledgements. */
-	_Alignas(64) _Atomic uint64_t deposed_ms;
+	_Alignas(64) struct gossip_losses losses;
 };
 _Static_assert(sizeof(struct gossippage) <= GOSSIPPAGE_BYTES, "fits its segment");
 

@@ -45,8 +45,5 @@ void mesh_unsent_recall(struct mesh *m, uint64_t number, struct slice tags, bool
 /* Returns when the latest term of any partition began, by the wall clock; or 0 unless `writers` is
  * `primary` outside strong mode. It orders the changes of definitions (ADR 187). */
 uint64_t mesh_term_ms(const struct mesh *m);
-/* Returns how often this node has lost a partition other than by a handover, outside strong mode.
- * Peers then acknowledge its unsent writes once they are judged, even the rejected ones. */
-uint64_t mesh_depositions(const struct mesh *m);
 
 #endif

@@ -7,7 +7,6 @@
 #include "primary/leaders.h"
 
 #include "bulkhead/base/panic.h"
-#include "bulkhead/mesh/unsent.h"
 #include "membership/reach.h"
 #include "primary/quorum.h"
 #include "state/lookup.h"
@@ -127,21 +126,6 @@ bool leaders_have_open_agreement(const struct mesh *m, unsigned p)
 	return false;
 }
 
-static bool deposes(const struct mesh *m, unsigned p, const struct leadership_record *record)
-{
-	const struct leadership_record *old = leader_of(m, p);
-	const bool is_own_handover = reason_is_handover(record->reason) &&
-				     record->term == old->term + 1 &&
-				     partset_has(&m->primary.handover.partitions, p);
-	return m->consensus == NULL && old->term != 0 && old->node_id == m->self.node_id &&
-	       record->node_id != m->self.node_id && !is_own_handover;
-}
-
-uint64_t mesh_depositions(const struct mesh *m)
-{
-	return m->primary.depositions;
-}
-
 void leaders_store(struct mesh *m, unsigned p, const struct leadership_record *record)
 {
 	struct primary *pr = &m->primary;
@@ -150,7 +134,6 @@ void leaders_store(struct mesh *m, unsigned p, const struct leadership_record *r
 	struct peer_link *former = link_of_node(m, leader_of(m, p)->node_id);
 	if (former != NULL) /* it may still count on this node's agreement to the old record */
 		former->primary.agreed[p] = leadership_rank(leader_of(m, p));
-	pr->depositions += deposes(m, p, record);
 	pr->previous[p] = *leader_of(m, p);
 	m->members.table.primary[p] = *record;
 	m->members.version += record->term != 0; /* term 0 is not saved */

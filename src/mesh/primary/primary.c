@@ -14,6 +14,7 @@
 #include "primary/handover.h"
 #include "primary/leaders.h"
 #include "primary/mode.h"
+#include "primary/own_writes.h"
 #include "primary/priority.h"
 #include "primary/quorum.h"
 #include "primary/unmerged.h"
@@ -189,21 +190,16 @@ static bool is_settled(const struct primary *pr)
 		partset_is_empty(&pr->unfenced) && partset_equals(&pr->named, &pr->active));
 }
 
-void primary_step(struct mesh *m, bool is_tick)
+static void review(struct mesh *m)
 {
 	struct primary *pr = &m->primary;
-	if (is_tick && m->consensus == NULL)
-		mode_tick(m);
-	if (pr->host.awaits_acks || !is_settled(pr))
-		ack_hasten(m);
-	if (!pr->is_due && !(is_tick && pr->is_on) && is_settled(pr))
-		return;
 	pr->is_due = false;
 	apply_mode(m);
 	if (pr->is_on) {
 		lead(m);
 		assert_invariants(m);
 	}
+	own_writes_review(m);
 	announce_update(m);
 	if (m->ownership.is_enabled && !m->routing.is_current)
 		routes_tick(m);
@@ -212,6 +208,18 @@ void primary_step(struct mesh *m, bool is_tick)
 		  partset_includes(&pr->stance.writing, &m->routing.routes.writable));
 	if (pr->is_due)
 		wake_in(m, BATCH_US);
+}
+
+void primary_step(struct mesh *m, bool is_tick)
+{
+	const struct primary *pr = &m->primary;
+	if (is_tick && m->consensus == NULL)
+		mode_tick(m);
+	if (pr->host.awaits_acks || !is_settled(pr))
+		ack_hasten(m);
+	if (pr->is_due || (is_tick && pr->is_on) || !is_settled(pr))
+		review(m);
+	own_writes_step(m);
 }
 
 /* ---- status ---- */

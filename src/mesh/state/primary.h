@@ -82,6 +82,23 @@ struct handover {
 	uint64_t requested_us;
 };
 
+/* Two samples of a shard's own stamps: all that was committed at `taken_us` is at or below them. */
+struct shard_samples {
+	uint64_t taken_us[2];
+	uint64_t end, arena_epoch; /* the backlog position of the newer one */
+	bool newer;                /* its index */
+};
+
+/* own_writes.c */
+struct own_writes {
+	struct partset unsettled;
+	struct partset lost;        /* of those */
+	struct partset unpublished; /* losses that the driver has yet to take */
+	uint64_t kept_us[BH_PARTITIONS];
+	struct shard_samples samples[BH_SHARDS_MAX];
+	uint64_t stamps[BH_PARTITIONS][2];
+};
+
 struct primary {
 	unsigned quorum_setting;
 	struct mesh_preferences preferences; /* the settings; those in the stance are in force */
@@ -110,7 +127,7 @@ struct primary {
 	struct leadership_record shown[BH_PARTITIONS]; /* to clients, while unconfirmed */
 	struct leadership_record previous[BH_PARTITIONS];
 	uint64_t revoked_us;
-	uint64_t depositions; /* mesh_depositions() */
+	struct own_writes own;
 	struct handover handover;
 	enum handover_kind handover_kind; /* as in the routes */
 

@@ -235,7 +235,9 @@ void ack_step(struct mesh *m, struct peer_link *l)
 		return;
 	}
 	send_pace(m, l);
-	if (!partset_is_empty(&l->ack.changed) && link_has_room(l, OUTPUT_BYTES_MAX))
+	/* A primary must learn of its successor before it counts an acknowledgement (ADR 253). */
+	if (!partset_is_empty(&l->ack.changed) && link_has_room(l, OUTPUT_BYTES_MAX) &&
+	    (!m->primary.is_on || l->primary.leaders_digest == m->primary.leaders_digest))
 		send_acks(m, l);
 	if (m->ownership.factor != 0 && !l->ownership.has_arrived)
 		return;

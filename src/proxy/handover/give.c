@@ -28,8 +28,8 @@
 #include "holds.h"
 #include "multi/transaction.h"
 #include "pubsub/pubsub.h"
+#include "reply/written.h"
 #include "routing/blocked.h"
-#include "routing/peer_wait.h"
 #include "search/requests.h"
 #include "session/ending.h"
 #include "session/loader.h"
@@ -236,9 +236,8 @@ static struct record_head head_of(const struct client *c)
 		.flags = record_pack_flags(c->flags),
 		.marks = (c->is_unix ? MARK_UNIX : 0u) | (c->is_holding ? MARK_BEGUN : 0u) |
 			 (c->transaction ? MARK_MULTI : 0u) | (c->is_pinned ? MARK_PINNED : 0u) |
-			 (transaction_is_spoilt(c) ? MARK_MULTI_FAILED : 0u) |
-			 (c->written.unconfirmed_ms != 0 ? MARK_UNCONFIRMED : 0u) |
-			 (peer_wait_is_uncertain(&c->written) ? MARK_UNCERTAIN : 0u),
+			 (transaction_is_spoilt(c) ? MARK_MULTI_FAILED : 0u),
+		.written = c->written,
 		.tracking = c->tracking.options,
 		.db = c->db,
 		.resp = (uint32_t)c->resp,
@@ -272,6 +271,7 @@ static bool write_fields(struct client *c, struct buf field[FIELDS])
 
 void handover_record(struct client *c, struct record_head *head, struct buf field[FIELDS])
 {
+	(void)written_is_lost(&c->written); /* a new supervisor's gossip page has fewer details */
 	*head = head_of(c);
 	if (!write_fields(c, field)) {
 		head->flags |= record_pack_flags(CLIENT_CLOSE_AFTER_REPLY);

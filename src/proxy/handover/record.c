@@ -39,7 +39,7 @@ const char *record_head_error(const struct record_head *head)
 	    head->public_id < BH_PROXIES_MAX || head->public_id > INT64_MAX)
 		return "client id";
 	if (head->flags >> KEPT_FLAGS != 0 || (head->marks & ~(uint32_t)MARKS_ALL) != 0 ||
-	    head->tracking >= 2 * TRACKING_BROKEN)
+	    head->tracking >= 2 * TRACKING_BROKEN || head->written.state > WRITTEN_REPORTED)
 		return "flags";
 	if (head->db >= (uint32_t)proxy.settings.databases)
 		return "database";

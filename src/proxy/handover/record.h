@@ -43,10 +43,8 @@ enum record_mark {
 	MARK_BEGUN = 1u << 3,   /* the first command of the input was dispatched, without effect */
 	MARK_BLOCKED = 1u << 4, /* and blocked: see deadline_ms and arrival */
 	MARK_PINNED = 1u << 5,
-	MARK_UNBLOCKED = 1u << 6,   /* the blocked command ends with the error of CLIENT UNBLOCK */
-	MARK_UNCONFIRMED = 1u << 7, /* it has writes that no WAIT has confirmed */
-	MARK_UNCERTAIN = 1u << 8,   /* and a failover may have lost them */
-	MARKS_ALL = (1u << 9) - 1,
+	MARK_UNBLOCKED = 1u << 6, /* the blocked command ends with the error of CLIENT UNBLOCK */
+	MARKS_ALL = (1u << 7) - 1,
 };
 
 struct record_head {
@@ -59,6 +57,7 @@ struct record_head {
 	uint32_t last_command; /* BH_COMMANDS_MAX: none */
 	uint32_t len[FIELDS];
 	uint64_t public_id, public_redirect;
+	struct written written;
 };
 
 /* Converts between enum client_flag and the file's bits. Flags of requests in flight are

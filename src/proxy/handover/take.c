@@ -185,9 +185,7 @@ static void restore_features(struct client *c, const struct record_head *head,
 	c->watch.keys = c->watch.named = (int64_t)head->watched_keys;
 	proxy_stats()->watching_clients += c->watch.shards != 0;
 	redirect_restore(c);
-	/* A failover between those writes and its last command has made them uncertain. */
-	c->written.unconfirmed_ms = head->marks & MARK_UNCONFIRMED ? head->active_ms : 0;
-	c->written.is_uncertain = head->marks & MARK_UNCERTAIN;
+	c->written = head->written;
 	if (head->marks & MARK_MULTI)
 		transaction_begin(c);
 	each_array(c, FIELD_QUEUE, &field[FIELD_QUEUE], queue_again);

@@ -47,7 +47,6 @@ struct offer {
 	uint32_t lane;
 	uint32_t was_writer;     /* the source's: a demoted primary disconnects its clients */
 	uint64_t written_shards; /* for WAITAOF */
-	struct written written;  /* for WAIT */
 	struct record_head head;
 };
 
@@ -72,7 +71,6 @@ static void restore(struct transfer *t)
 	struct client *c = takeover_session(t->fd, &t->offer.head, t->field);
 
 	c->written_shards = t->offer.written_shards;
-	c->written = t->offer.written;
 	if (t->offer.was_writer && !proxy.page->was_writer && !(c->flags & CLIENT_CLOSING))
 		client_end(c);
 	client_wake(c);
@@ -110,8 +108,7 @@ void transfer_offer(unsigned lane, struct client *c, unsigned target)
 				   .ticket = ++proxy.page->balance.last_ticket,
 				   .lane = lane,
 				   .was_writer = proxy.page->was_writer,
-				   .written_shards = c->written_shards,
-				   .written = c->written };
+				   .written_shards = c->written_shards };
 	handover_record(c, &t->offer.head, t->field);
 	for (unsigned i = 0; i < FIELDS; i++)
 		buf_append(&fields, t->field[i].data, t->field[i].len);
@@ -201,11 +198,8 @@ static const char *read_record(struct transfer *t, const uint8_t *bytes, size_t 
 	}
 	if (error)
 		return error;
-	const struct written *written = &t->offer.written;
-	if ((head->marks & ~(uint32_t)(MARK_UNIX | MARK_UNCONFIRMED | MARK_UNCERTAIN)) ||
-	    (record_unpack_flags(head->flags) & CLIENT_MONITOR) ||
-	    (*(const uint8_t *)&written->has_scripts | *(const uint8_t *)&written->is_uncertain |
-	     *(const uint8_t *)&written->is_warned) > 1)
+	if ((head->marks & ~(uint32_t)MARK_UNIX) ||
+	    (record_unpack_flags(head->flags) & CLIENT_MONITOR))
 		return "flags";
 	if (fstat(t->fd, &st) != 0 || !S_ISSOCK(st.st_mode) ||
 	    !(fcntl(t->fd, F_GETFL) & O_NONBLOCK))

@@ -12,6 +12,7 @@
 #include "redirect/strong.h"
 #include "reply/outage.h"
 #include "reply/reply.h"
+#include "reply/written.h"
 #include "routing/blocked.h"
 #include "routing/scripts.h"
 #include "routing/shards.h"
@@ -100,13 +101,12 @@ static void release_waiting_clients(void)
 
 /* Several Sentinel clients look for the new primary only when their connection ends. A command
  * that is held or blocked gets no reply, so that its client sends it there. */
-static void disconnect_clients(void)
+static void disconnect_clients(uint64_t created_by_ms)
 {
-	if (proxy.client_count > 0)
-		log_info("this node is no longer the primary; closing its clients' connections");
 	list_each_safe (it, &proxy.clients) {
 		struct client *c = list_container(it, struct client, all);
-		if (c->is_sentinel || c->user == &loader_user || (c->flags & CLIENT_TAKES_RDB))
+		if (c->is_sentinel || c->user == &loader_user || (c->flags & CLIENT_TAKES_RDB) ||
+		    c->created_ms > created_by_ms)
 			continue;
 		redirect_dismiss_importer(c);
 		client_end(c);
@@ -139,8 +139,21 @@ static void review_role(const struct topology *t)
 		proxy.page->was_writer = false;
 		if (primary != NULL && proxy.page->has_led && proxy.settings.admin_port != 0)
 			state.balancer_until_ms = proxy.mono_ms + BALANCER_MS;
-		disconnect_clients();
+		if (proxy.client_count > 0)
+			log_info("this node is no longer the primary; closing its clients' "
+				 "connections");
+		disconnect_clients(UINT64_MAX);
 	}
+}
+
+/* A successor can come and go without the routes ever naming it. */
+static void review_losses(void)
+{
+	if (!written_has_untracked_loss())
+		return;
+	const uint64_t found_ms = written_take_untracked_loss();
+	if (proxy.page->was_writer)
+		disconnect_clients(found_ms);
 }
 
 /* A primary whose WAL fails is about to hand over. Few clients repeat a command that got MISCONF,
@@ -210,6 +223,7 @@ bool primary_step(void)
 	const struct topology *t = redirect_topology();
 	if (proxy.mono_ms >= proxy.page->alive_ms + ALIVE_EVERY_MS)
 		proxy.page->alive_ms = proxy.mono_ms;
+	review_losses();
 	if (!t->routes.has_primary && !proxy.has_primary) {
 		proxy.page->was_writer = !is_joining;
 		return false;

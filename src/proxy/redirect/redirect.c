@@ -13,8 +13,8 @@
 #include "pubsub/pubsub.h"
 #include "pubsub/tracking.h"
 #include "reply/reply.h"
+#include "reply/written.h"
 #include "routing/blocked.h"
-#include "routing/peer_wait.h"
 #include "routing/scripts.h"
 #include "session/ending.h"
 
@@ -109,10 +109,7 @@ static void note_watch(struct client *c, const struct footprint *f)
  * at any time. */
 void redirect_restore(struct client *c)
 {
-	if (!proxy.may_redirect)
-		return;
-	c->has_lost_watch = true;
-	peer_wait_note(c, &topology.routes.node[0].receives, false);
+	c->has_lost_watch = proxy.may_redirect;
 }
 
 /* EXEC fails as if a watched key had changed. After MOVED, clients would run the transaction on
@@ -135,7 +132,7 @@ static void note_writes(struct client *c, const struct command *cmd, uint32_t ar
 		return;
 	const bool is_everywhere =
 		cmd->where == RUN_ALL || drop_index_deletes_keys(cmd, argc, argv);
-	peer_wait_note(c, is_everywhere ? &topology.served : &f->partitions, is_script);
+	written_note(&c->written, is_everywhere ? &topology.served : &f->partitions, is_script);
 }
 
 static void add_to_footprint(const struct command *cmd, uint32_t argc, const struct arg *argv,

@@ -80,8 +80,12 @@ const char *strong_reply_error(const struct pending *p, uint16_t flags)
 		return NULL;
 	const bool only_reads = (cmd->flags & CMD_READONLY) ||
 				!(cmd->flags & (CMD_WRITE | CMD_SCRIPT | CMD_MAY_REPLICATE));
-	/* A read is safe to repeat. A write has run here, and a later primary may commit it. */
-	return only_reads ? strong_no_quorum() : ERR_UNCERTAIN;
+	if (only_reads) /* it is safe to repeat */
+		return strong_no_quorum();
+	/* The write has run here. A later primary may commit it or undo it, so WAIT cannot tell. */
+	if (p->client != NULL && proxy.may_redirect)
+		p->client->written.state = p->is_silent ? WRITTEN_LOST : WRITTEN_REPORTED;
+	return ERR_UNCERTAIN;
 }
 
 /* The backlog's end is read after the data, so it is at least as late (tests/model/hold.pml). */

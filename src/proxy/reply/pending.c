@@ -18,6 +18,7 @@
 #include "reply/pending.h"
 #include "reply/reply.h"
 #include "reply/unsaved.h"
+#include "reply/written.h"
 #include "stats/slowlog.h"
 #include "stats/stats.h"
 
@@ -304,6 +305,7 @@ static void flush(struct client *c)
 		leave(c, take_first(c));
 	if (!c->first) {
 		BH_ASSERT(c->pending_count == 0);
+		written_note_answered(&c->written);
 		c->busy_shards = c->message_shards = c->syncing_shards = c->last_shards = 0;
 		c->flags &= ~(uint32_t)(CLIENT_FENCED | CLIENT_IN_SCRIPT | CLIENT_NAMES_SCRIPT);
 		if (c->wait == WAIT_DATA) {

@@ -4,17 +4,17 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/mesh/page.h"
 #include "proxy.h"
+#include "reply/written.h"
 #include "routing/feed_node.h"
 #include "session/session.h"
 
-#define ERR_DEPOSED \
+#define ERR_LOST \
 	"UNCERTAIN another node has taken over by a failover, so this connection's last writes " \
 	"may be lost"
 
 struct peer_wait {
 	int64_t wanted;
 	bool is_durable;
-	bool is_deposed;
 	uint64_t client;
 	struct written written;
 	struct feed_status feed; /* on a standalone node, which counts its Redis replicas */
@@ -49,62 +49,17 @@ static void hasten_acks(struct definition_position definitions)
 	doorbell_kick(gossip_bell);
 }
 
-static uint64_t undeclared_writes(void)
-{
-	uint64_t sum = 0;
-	for (unsigned i = 0; i < proxy.shard_count; i++)
-		sum += atomic_load(&proxy.shards[i].page->replica.undeclared_writes);
-	return sum;
-}
-
-bool peer_wait_is_uncertain(const struct written *written)
-{
-	/* A write that the old routes admitted has a time from before they were read. */
-	return written->is_uncertain ||
-	       (proxy.gossip != NULL && written->unconfirmed_ms != 0 &&
-		written->unconfirmed_ms <= atomic_load(&proxy.gossip->deposed_ms));
-}
-
-static void forget_unconfirmed(struct written *written)
-{
-	written->is_uncertain = written->is_warned = false;
-	written->unconfirmed_ms = 0;
-}
-
-void peer_wait_note(struct client *c, const struct partset *partitions, bool is_script)
-{
-	if (c->written.is_warned)
-		forget_unconfirmed(&c->written);
-	if (c->written.unconfirmed_ms == 0)
-		c->written.unconfirmed_ms = proxy.mono_ms;
-	partset_join(&c->written.recent, partitions);
-	if (is_script && !c->written.has_scripts) {
-		c->written.has_scripts = true;
-		c->written.undeclared_writes = undeclared_writes();
-	}
-}
-
-static struct partset held_partitions(void)
-{
-	struct mesh_routes routes;
-	return gossippage_routes(proxy.gossip, &routes) != 0 ? routes.node[0].receives
-							     : partset_all();
-}
-
 struct peer_wait *peer_wait_create(struct client *c, int64_t wanted, bool is_durable)
 {
 	struct peer_wait *w = mem_calloc(1, sizeof(*w) + proxy.shard_count * sizeof(uint64_t));
-	if (c->written.has_scripts && c->written.undeclared_writes != undeclared_writes()) {
-		const struct partset held = held_partitions();
-		partset_join(&c->written.recent, &held);
-	}
+	written_add_undeclared(&c->written);
 	c->written.has_scripts = false;
 	w->wanted = wanted;
 	w->is_durable = is_durable;
 	w->client = c->id;
 	w->written = c->written;
-	if (w->written.unconfirmed_ms == 0) /* it also covers other connections' writes */
-		w->written.unconfirmed_ms = proxy.mono_ms;
+	if (!proxy.may_redirect) /* a primary leads all partitions, so one stands for them */
+		partset_add(&w->written.recent, 0);
 	if (proxy.gossip == NULL)
 		w->feed = feed_status(feed_node());
 	if (is_durable) /* what an earlier WAIT has counted may not be on disk */
@@ -125,10 +80,6 @@ void peer_wait_destroy(struct peer_wait *w)
 	if (w == NULL)
 		return;
 	struct client *c = client_find(w->client);
-	if (c != NULL && w->is_deposed)
-		c->written.is_warned = true;
-	else if (c != NULL && w->count > 0 && w->count >= w->wanted)
-		forget_unconfirmed(&c->written);
 	if (c != NULL && !w->is_durable) {
 		partset_join(&c->written.earlier, &c->written.recent);
 		c->written.recent = (struct partset){ 0 };
@@ -185,9 +136,7 @@ static uint64_t redis_acks_version(void)
 unsigned peer_wait_count(struct peer_wait *w)
 {
 	unsigned count = proxy.gossip != NULL ? count_now(w) : count_redis_replicas(w);
-	if (peer_wait_is_uncertain(&w->written))
-		w->is_deposed |= w->count == 0 || w->count < w->wanted;
-	else if (count > w->count)
+	if (count > w->count && !written_has_untracked_loss())
 		w->count = count;
 	return w->count;
 }
@@ -199,13 +148,18 @@ int64_t peer_wait_wanted(const struct peer_wait *w)
 
 bool peer_wait_is_over(struct peer_wait *w)
 {
-	return peer_wait_count(w) >= w->wanted || w->is_deposed;
+	return peer_wait_count(w) >= w->wanted || written_is_lost(&w->written);
 }
 
 const char *peer_wait_error(struct peer_wait *w)
 {
 	(void)peer_wait_count(w);
-	return w->is_deposed ? ERR_DEPOSED : NULL;
+	if (!written_is_lost(&w->written))
+		return NULL;
+	struct client *c = client_find(w->client);
+	if (c != NULL)
+		c->written.state = WRITTEN_REPORTED;
+	return ERR_LOST;
 }
 
 bool peer_wait_has_news(void)

@@ -7,10 +7,8 @@
  * Under a replication factor each partition has its own peers, so the proxy notes which partitions
  * a connection has written. The count is then the smallest for any one of them.
  *
- * After a failover, peers also acknowledge the writes that their new primary has rejected. So if
- * this node loses any partition other than by a handover, the writes that no WAIT has confirmed
- * until then are uncertain, and WAIT answers with an error. It does so until the client has had
- * that error and has written again, because clients repeat a WAIT that has failed.
+ * Peers count only for writes that are in the primary's history. If a failover has lost one of the
+ * connection's, the answer is an error (reply/written.h).
  */
 #ifndef BULKHEAD_PROXY_ROUTING_PEER_WAIT_H
 #define BULKHEAD_PROXY_ROUTING_PEER_WAIT_H
@@ -19,20 +17,11 @@
 #include <stdint.h>
 
 struct client;
-struct partset;
 struct peer_wait;
-struct written;
 
 /* Takes the doorbell of the gossip process. */
 void peer_wait_attach(int bell);
 void peer_wait_ring_gossip(void);
-
-/* Returns true if a failover may have lost some of a connection's writes. */
-bool peer_wait_is_uncertain(const struct written *written);
-
-/* In cluster mode: the client is about to write to these partitions. A script may write
- * to others too. If any script does before the WAIT, that covers all partitions of this node. */
-void peer_wait_note(struct client *c, const struct partset *partitions, bool is_script);
 
 /* While one exists, the gossip process rings this proxy's doorbell for new acknowledgements. */
 struct peer_wait *peer_wait_create(struct client *c, int64_t wanted, bool is_durable);
@@ -43,7 +32,7 @@ void peer_wait_destroy(struct peer_wait *w);
 unsigned peer_wait_count(struct peer_wait *w);
 int64_t peer_wait_wanted(const struct peer_wait *w);
 bool peer_wait_is_over(struct peer_wait *w);
-/* Returns the error that replaces the count if the writes have become uncertain first, or NULL. */
+/* Returns the error that replaces the count if a write is lost, or NULL. The caller sends it. */
 const char *peer_wait_error(struct peer_wait *w);
 
 /* True if a wait exists and acknowledgements have changed since this last returned true. */

@@ -25,6 +25,7 @@
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/ipc/shardpage.h"
 #include "bulkhead/jobs/wal.h"
+#include "bulkhead/mesh/page.h"
 #include "bulkhead/supervisor/cgroup.h"
 
 #include "crossshard/crossshard-local.h"
@@ -330,6 +331,9 @@ static void buried(struct slot *slot, const struct death *d)
 		proxydeath_worker_gone(slot);
 	} else if (slot->role == ROLE_SEARCH) {
 		search_note_death(slot);
+	} else if (slot->role == ROLE_GOSSIP) {
+		slot->sup->segments.node_map->loss_ms =
+			slot->sup->node.gossip_page->losses.latest_ms;
 	} else if (slot->role == ROLE_PROXY && was_granted) {
 		handover_proxy_gone(slot, event == SLOT_EXIT_CLEAN);
 		if (!handover_keeps_link(slot) && !FAULT_BREAKS("proxydeath.begin"))

@@ -65,6 +65,7 @@ struct nodepage {
 	uint32_t shard_set, last_shard_set;
 	_Atomic uint64_t prepared; /* number << 32 | count of a set that is being committed; or 0 */
 	char prepared_colocate[COLOCATE_TEXT_SIZE]; /* the value of its rule; "": the same */
+	uint64_t loss_ms; /* gossip_losses.latest_ms when a gossip process last ended */
 };
 _Static_assert(sizeof(struct nodepage) <= NODEPAGE_BYTES, "fits its segment");
 _Static_assert(offsetof(struct nodepage, worker) == 0x30, "docs/internals/SHM-LAYOUT.md");

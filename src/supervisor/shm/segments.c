@@ -240,6 +240,22 @@ static void have_proxy(struct supervisor *sup, uint32_t i, bool keeps_link)
 		take_back_requests(sup, i, g, keeps_link);
 }
 
+/* A proxy judges its connections by the gossip page before it hands them over, but gossip ends
+ * later. For a loss that it has found in between, the new page says that any write may be lost. */
+static void restore_losses(const struct segments *seg)
+{
+	const uint64_t loss_ms = seg->node_map->loss_ms;
+
+	if (loss_ms == 0)
+		return;
+	struct gossippage *page = must_map(seg->gossip, GOSSIPPAGE_BYTES, true, "gossip page");
+
+	for (unsigned p = 0; p < BH_PARTITIONS; p++)
+		page->losses.of[p].found_ms = loss_ms;
+	page->losses.latest_ms = loss_ms;
+	munmap(page, GOSSIPPAGE_BYTES);
+}
+
 /* These hold nothing that must survive the supervisor, so the service manager gets no copy. */
 static void create_gossip_segments(struct supervisor *sup)
 {
@@ -254,6 +270,7 @@ static void create_gossip_segments(struct supervisor *sup)
 	if (err != 0)
 		fatal(EX_OSERR, "cannot create the shared segments of gossip: %s", strerror(-err));
 	sup->node.gossip_page = must_map(seg->gossip_ro, GOSSIPPAGE_BYTES, false, "gossip page");
+	restore_losses(seg);
 	seg->gossip_bell = must_create_bell();
 	sup->gossip.crashpage = must_map(ro, CRASHPAGE_BYTES, false, "crash page");
 	close(ro);

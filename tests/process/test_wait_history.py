@@ -1,0 +1,77 @@
+"""WAIT and WAITAOF confirm a write if and only if it is in the primary's history. In cluster mode connections outlast a failover."""
+import contextlib
+import time
+
+import pytest
+import redis
+
+from harness import await_event
+from support.failover import ask, await_spread, call, connection, fail_over, owner_of
+
+CONFIRMED = (1, 2, [1, 1], [1, 2])
+
+
+def start(make_mesh):
+    """Returns the mesh, the primary of {t}, and another tag of that node in another partition."""
+    mesh = make_mesh([1, 2, 1], relayed=True, writers="primary", cluster_enabled="yes")
+    await_spread(mesh)
+    old = owner_of(mesh, "{t}")
+    return mesh, old, next(tag for tag in (f"{{u{i}}}" for i in range(50)) if owner_of(mesh, tag) is old)
+
+
+def replace_and_return(mesh, old):
+    """Ends a partition around the primary of {t} after a failover."""
+    await_event("another node has the slot", lambda: any(call(n, "DEL", "{t}session") == 1 for n in mesh if n is not old), every=0.05)
+    mesh.heal()
+    await_event("the slot is back", lambda: call(old, "EXISTS", "{t}session") == 0, every=0.05)
+
+
+def write(link):
+    await_event("it takes a write", lambda: ask(link, "SET", "{t}new", 1) == "OK", every=0.05)
+
+
+@pytest.mark.parametrize("wait, restart", [("WAIT 1", None), ("WAITAOF 1 1", "restart proxy 0"), ("WAIT 1", "upgrade")])
+def test_only_the_connections_that_have_lost_a_write_get_an_error(make_mesh, wait, restart):
+    mesh, old, other_tag = start(make_mesh)
+    with contextlib.ExitStack() as stack:
+        blocked, repeating, rewriting, earlier, elsewhere = (stack.enter_context(connection(old.port)) for _ in range(5))
+        assert ask(earlier, "SET", "{t}session", "one") == ask(elsewhere, "SET", other_tag, 1) == "OK"
+        assert ask(elsewhere, "WAIT", 2, 0) == 2
+        time.sleep(0.2)  # gossip notes when it was that peers had all writes
+        mesh.partition([old], [node for node in mesh if node is not old])
+        for link in blocked, repeating, rewriting:
+            assert ask(link, "SET", "{t}session", "lost") == "OK"
+        assert ask(elsewhere, "SET", other_tag, 2, "NX") is None
+        blocked.send_command(*wait.split(), 0)
+        assert ask(repeating, *wait.split(), 1) not in CONFIRMED
+        replace_and_return(mesh, old)
+        with pytest.raises(redis.ResponseError, match="UNCERTAIN"):
+            blocked.read_response()
+        write(rewriting)
+        if restart:
+            old.ctl(*restart.split())
+        for link in repeating, repeating, rewriting, rewriting:
+            assert "UNCERTAIN" in str(ask(link, *wait.split(), 0))
+        for link in earlier, elsewhere:
+            assert ask(link, *wait.split(), 0) in CONFIRMED
+        for link in blocked, repeating, rewriting, earlier:
+            write(link)
+            assert ask(link, *wait.split(), 0) in CONFIRMED
+
+
+def test_a_failover_that_loses_nothing_gives_no_error(make_mesh):
+    mesh, old, _ = start(make_mesh)
+    with connection(old.port) as link:
+        assert ask(link, "SET", "{t}session", "one") == "OK"
+        assert call(old, "WAIT", 2, 0) == 2
+        mesh.partition([old], [node for node in mesh if node is not old])
+        replace_and_return(mesh, old)
+        assert ask(link, "WAIT", 2, 0) == 2
+
+
+def test_a_wait_outlasts_a_handover(make_mesh):
+    _, old, _ = start(make_mesh)
+    with connection(old.port) as link:
+        assert ask(link, "SET", "{t}session", "one") == "OK"
+        fail_over(old)
+        assert ask(link, "WAIT", 2, 0) == 2
