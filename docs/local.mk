@@ -180,6 +180,7 @@ EXTRA_DIST += \
 	docs/adr/0216-data-that-nobody-waited-for.md \
 	docs/adr/0219-a-primary-forwards-its-merge.md \
 	docs/adr/0230-without-a-wal-the-node-fails-as-a-whole.md \
+	docs/adr/0245-unwritten-frames-are-mirrored.md \
 	docs/adr/0253-wait-confirms-a-position-in-one-history.md \
 	docs/adr/0206-packages-are-built-with-a-profile.md \
 	docs/adr/0162-eviction-aims-at-an-allowance.md \

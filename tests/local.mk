@@ -37,6 +37,7 @@ UNIT_TESTS = \
 	tests/unit/test_ipc_threads \
 	tests/unit/test_log \
 	tests/unit/test_log_checkpoint \
+	tests/unit/test_log_mirror \
 	tests/unit/test_cluster \
 	tests/unit/test_cluster_mode \
 	tests/unit/test_metrics_snapshot \
@@ -252,6 +253,8 @@ tests_model_test_store_json_SOURCES = tests/model/test_store_json.c tests/unit/h
 tests_model_test_store_json_LDADD = $(LOG_LIBS) $(LDADD)
 tests_unit_test_log_checkpoint_SOURCES = tests/unit/test_log_checkpoint.c tests/unit/harness.c
 tests_unit_test_log_checkpoint_LDADD = $(LOG_LIBS) $(LDADD)
+tests_unit_test_log_mirror_SOURCES = tests/unit/test_log_mirror.c tests/unit/harness.c
+tests_unit_test_log_mirror_LDADD = $(LOG_LIBS) $(LDADD)
 tests_model_test_log_checkpoint_LDADD = $(LOG_LIBS) $(LDADD)
 tests_unit_test_store_dots_SOURCES = tests/unit/test_store_dots.c tests/unit/harness.c
 tests_model_test_store_dots_SOURCES = tests/model/test_store_dots.c \
@@ -867,6 +870,7 @@ EXTRA_DIST += \
 	tests/process/test_durable_messages.py \
 	tests/process/test_member_down.py \
 	tests/process/test_min_replicas.py \
+	tests/process/test_mirror.py \
 	tests/process/test_monitoring.py \
 	tests/process/test_narrowed_pops.py \
 	tests/process/test_consumer_wakeups.py \

@@ -53,6 +53,20 @@ static bool is_file_unused(int dir, unsigned shard, uint64_t number, bool is_las
 	       (state == WAL_HEAD_GOOD || (state == WAL_HEAD_NONE && is_last));
 }
 
+/* The mirror gets its head together with its first frame. */
+static bool is_mirror_unused(int dir)
+{
+	const int fd = log_open_name(dir, MIRROR_NAME, O_RDONLY);
+	uint64_t magic = 0, got;
+
+	if (fd < 0)
+		return fd == -ENOENT;
+	const int err = wal_read_all(&wal_disk, fd, &magic, sizeof(magic), 0, &got);
+
+	close(fd);
+	return err == 0 && magic == 0;
+}
+
 bool loader_wal_is_unused(int dir_fd)
 {
 	const unsigned shards = log_count_shards(dir_fd);
@@ -64,7 +78,8 @@ bool loader_wal_is_unused(int dir_fd)
 
 		if (dir < 0)
 			return false;
-		is_unused = files.checkpoint_last == 0;
+		is_unused = files.checkpoint_last == 0 &&
+			    (files.log_last == 0 || is_mirror_unused(dir));
 		for (uint64_t n = 1; n <= files.log_last && is_unused; n++)
 			is_unused = is_file_unused(dir, i, n, n == files.log_last);
 		close(dir);

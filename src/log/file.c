@@ -80,11 +80,26 @@ int wal_write_head(const struct wal_io *io, const struct wal_file *f, uint32_t s
 	return wal_write_all(io, f->fd, &head, sizeof(head), 0);
 }
 
-int wal_write_mark(const struct wal_io *io, const struct wal_file *f, uint64_t stable)
+int wal_write_mark(const struct wal_io *io, const struct wal_file *f, uint64_t stable,
+		   uint32_t salt)
 {
-	struct wal_mark mark = { .stable = stable };
+	struct wal_mark mark = { .stable = stable, .salt = salt };
 	mark.crc = crc32c(0, &mark, offsetof(struct wal_mark, crc));
 	return wal_write_all(io, f->fd, &mark, sizeof(mark), WAL_MARK_AT);
+}
+
+static bool is_mark_whole(const struct wal_mark *mark)
+{
+	return mark->crc == crc32c(0, mark, offsetof(struct wal_mark, crc));
+}
+
+int wal_read_salt(const struct wal_io *io, const struct wal_file *f, uint32_t *ret)
+{
+	struct wal_mark mark = { 0 };
+	uint64_t got = 0;
+	const int err = wal_read_all(io, f->fd, &mark, sizeof(mark), WAL_MARK_AT, &got);
+	*ret = is_mark_whole(&mark) ? mark.salt : 0;
+	return err;
 }
 
 int wal_read_head(const struct wal_io *io, struct wal_file *f, uint32_t shard,
@@ -108,7 +123,6 @@ int wal_read_head(const struct wal_io *io, struct wal_file *f, uint32_t shard,
 		*ret = got <= WAL_MARK_AT ? WAL_HEAD_NONE : WAL_HEAD_BAD;
 	f->begin = head.begin;
 	*ret_shards = head.shards;
-	bool is_marked = mark.crc == crc32c(0, &mark, offsetof(struct wal_mark, crc));
-	*ret_stable = is_marked ? mark.stable : 0;
+	*ret_stable = is_mark_whole(&mark) ? mark.stable : 0;
 	return 0;
 }

@@ -12,6 +12,8 @@ src_log_liblog_a_SOURCES = \
 	src/log/file.c \
 	src/log/files.c \
 	src/log/frame.c \
+	src/log/mirror.c \
+	src/log/mirror_read.c \
 	src/log/names.c \
 	src/log/newer.c \
 	src/log/parts.c \

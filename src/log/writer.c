@@ -4,6 +4,7 @@
 #include <errno.h>
 
 #include "bulkhead/base/fault.h"
+#include "bulkhead/base/rand.h"
 #include "bulkhead/log/buffer.h"
 #include "bulkhead/log/reader.h"
 
@@ -64,6 +65,8 @@ void wal_begin(struct wal_writer *w, const struct wal_file *file, const struct w
 	if (FAULT_BREAKS("log.complete"))
 		log->stable = log->synced;
 	log->long_begin = log->long_end = 0;
+	log->mirrored = end->lsn;
+	log->salt = 0; /* the LSNs from here on may have had other frames */
 	log->part_head = log->part_tail = 0;
 	log->others_error = 0;
 	log->last_key = end->key;
@@ -98,6 +101,26 @@ int wal_resume_newest(struct wal_writer *w, const struct wal_files *files)
 	return -ENODATA;
 }
 
+/* ---- the salt (log/mirror.h) ---- */
+
+static uint32_t salt(const struct wal_writer *w)
+{
+	return atomic_load_explicit(&w->page->log.salt, memory_order_relaxed);
+}
+
+/* Publishes a new salt only once the current file has it, so that recovery will find it. */
+static int add_salt(struct wal_writer *w)
+{
+	struct log_words *log = &w->page->log;
+	uint32_t drawn = 0;
+	while (drawn == 0)
+		rand_bytes(&drawn, sizeof(drawn));
+	const int err = wal_write_mark(w->io, &w->file, log->stable, drawn);
+	if (err == 0)
+		atomic_store_explicit(&log->salt, drawn, memory_order_release);
+	return err;
+}
+
 /* ---- the next file ---- */
 
 /* The frames between the last good sync and the end of what was written; they are still in the
@@ -119,7 +142,7 @@ static int fill_next(struct wal_writer *w, const struct wal_file *next)
 	uint64_t stable = atomic_load_explicit(&w->page->log.stable, memory_order_acquire);
 	int err = w->file.fd >= 0 ? copy_unsynced(w, next) : 0;
 	if (err == 0)
-		err = wal_write_mark(w->io, next, stable);
+		err = wal_write_mark(w->io, next, stable, salt(w));
 	if (err == 0)
 		err = wal_write_rule(w->io, next);
 	if (err == 0 && w->io->sync(next->fd) != 0)
@@ -164,9 +187,10 @@ static int begin_next(struct wal_writer *w)
 /* Is there a file to write to? */
 static int have_file(struct wal_writer *w)
 {
-	if (w->file.fd >= 0 && !w->is_spoiled)
-		return 0;
-	return w->spare.fd >= 0 ? begin_next(w) : -EAGAIN;
+	int err = 0;
+	if (w->file.fd < 0 || w->is_spoiled)
+		err = w->spare.fd >= 0 ? begin_next(w) : -EAGAIN;
+	return err == 0 && salt(w) == 0 ? add_salt(w) : err;
 }
 
 /* ---- writing ---- */
@@ -202,7 +226,7 @@ static int fail(struct wal_writer *w, int err)
 int wal_write(struct wal_writer *w, uint64_t to)
 {
 	uint64_t at = written(w);
-	if (at == to && !w->is_spoiled)
+	if (at == to && !w->is_spoiled && (salt(w) != 0 || w->file.fd < 0))
 		return 0;
 	int err = have_file(w);
 	while (err == 0 && at < to) {
@@ -268,7 +292,7 @@ int wal_mark(struct wal_writer *w, uint64_t stable)
 {
 	if (w->file.fd < 0 || w->is_spoiled || stable == w->marked)
 		return 0;
-	int err = wal_write_mark(w->io, &w->file, stable);
+	int err = wal_write_mark(w->io, &w->file, stable, salt(w));
 	if (err == 0)
 		err = sync_file(w);
 	if (err != 0)

@@ -78,6 +78,7 @@ src_worker_libworker_a_SOURCES = \
 	src/worker/wal/log_open.c \
 	src/worker/wal/log_tail.c \
 	src/worker/wal/log_thread.c \
+	src/worker/wal/mirror_file.c \
 	src/worker/wal/spill_file.c
 src_worker_libworker_a_CPPFLAGS = $(WORKER_CPPFLAGS)
 

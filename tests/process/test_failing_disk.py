@@ -107,9 +107,8 @@ def freeze(tmp_path):
     image.unlink()
 
 
-def is_in_disk_wait(pid, thread_name):
-    return any(harness.process_state(int(thread.name)) == "D" and (thread / "comm").read_text().strip() == thread_name
-               for thread in Path(f"/proc/{pid}/task").iterdir())
+def is_in_disk_wait(pid):
+    return any(harness.process_state(int(thread.name)) == "D" for thread in Path(f"/proc/{pid}/task").iterdir())
 
 
 def has_wal_file(pid):
@@ -117,29 +116,37 @@ def has_wal_file(pid):
 
 
 @pytest.mark.real_time("kernel")
-def test_a_worker_with_a_thread_in_disk_wait_is_replaced(freeze, make_cluster, tmp_path):
-    """The kernel does not end such a thread, unlike one that sleeps in stalled_disk.c."""
+@pytest.mark.parametrize("length, state", [(1, "D"), (5 << 20, "Z")], ids=["main thread", "WAL thread"])
+def test_a_worker_with_a_thread_in_disk_wait_is_replaced(freeze, make_cluster, tmp_path, length, state):
+    """The kernel does not end such a thread, unlike one that sleeps in stalled_disk.c. A long frame skips the mirror."""
     node = make_cluster(appendonly="yes", logfile=tmp_path / "node0/log", worker_stall_ms=600000)
     node.expect_errors(*WAL_ERRORS)
     old = node.slot("worker", 0)
+    assert node.client().pipeline(transaction=False).mset(KEYS).execute_command("WAITAOF", 1, 0, 0).execute()[1][0] == 1
+    writer = node.connect()
     try:
         assert freeze()
-        assert node.client().mset(KEYS)
-        await_event("the WAL's thread waits for the disk", lambda: is_in_disk_wait(old["pid"], "wal"))
+        writer.sendall(harness.resp("SET", "{b}unsaved", "x" * length))
+        await_event("the write is committed", lambda: node.client().info("persistence")["log_unsynced_bytes"] > 0)
+        await_event("the worker waits for the disk", lambda: is_in_disk_wait(old["pid"]))
+        assert node.client().get("a") == KEYS["a"]
         node.kill_slot(old)
         assert node.await_successor(old)["start"] == "warm"
-        assert harness.process_state(old["pid"]) == "Z"
+        assert harness.receive_line(writer).startswith(b"+OK")
+        assert harness.process_state(old["pid"]) == state
         assert node.client().strlen("b") == len(KEYS["b"]) and "MISCONF" in error_of(node, "SET", "b", "lost")
         assert has_wal_file(node.pid("worker", 1)) and not has_wal_file(node.pid("worker", 0))
         node.ctl("export", tmp_path / "rescue.rdb")
     finally:
         freeze(False)
+        writer.close()
     await_event("writes are accepted", lambda: accepts_writes(node, {"{b}later": 1}))
     await_event("the old worker is reaped", lambda: harness.process_state(old["pid"]) == "")
     assert load(make_cluster, tmp_path / "rescue.rdb").mget(*KEYS) == [*KEYS.values()]
     assert node.stop() == 0
     node.start_again()
     assert node.client().mget(*KEYS, "{b}later") == [*KEYS.values(), "1"]
+    assert node.client().strlen("{b}unsaved") == length
 
 
 def test_a_pop_that_waits_for_the_disk_is_not_repeated_after_a_restart(disk):

@@ -1,18 +1,16 @@
 """The supervisor itself ends, in order or not, and the next one goes on with the memory that the service
 manager kept: see docs/adr/0006. manager.py stands for systemd."""
 import os
-import random
 import re
 import signal
 import socket
 import subprocess
 import time
-from pathlib import Path
 
 import harness
 import pytest
 import redis
-from harness import await_event, children_of, environment_seed, long_or_short, step_kill
+from harness import await_event, children_of, long_or_short, step_kill
 from support.processes import kill_all
 from support.service_manager import assert_held, make_rng, starts
 
@@ -115,28 +113,6 @@ def test_killed_tree_comes_back_warm(service):
     assert sum(name.startswith("requests") for name in cluster.manager.names()) == 2
     print(f"everything killed {kills} times: {report['ops']} answers checked, {report['unknown']} requests "
           f"without an answer, {void} void; first answer after {harness.describe(outages)}")
-
-
-def test_the_wal_is_written_less_often_where_its_buffer_is_kept(service):
-    cluster = service(store_max=1024, shards=1, appendonly="yes", environment={**os.environ, "FDSTORE": "1024"})
-    client, worker = cluster.client(), cluster.pid("worker")
-    thread = next(task for task in Path(f"/proc/{worker}/task").iterdir() if (task / "comm").read_text() == "wal\n")
-
-    def writes():
-        return int(re.search(r"syscw: (\d+)", (thread / "io").read_text())[1])
-
-    began, before = time.monotonic(), writes()
-    for i in range(500):
-        client.set("key", i)
-        time.sleep(0.002)
-    assert writes() - before < 10 + 30 * (time.monotonic() - began)
-    client.set("key", "last")
-    kill_all(cluster, random.Random(environment_seed()))
-    cluster.start_again()
-    client = cluster.client()
-    assert client.get("key") == "last"
-    client.set("key", "durable")
-    assert client.execute_command("WAITAOF", 1, 0, 0)[0] == 1
 
 
 @pytest.mark.real_time("races")

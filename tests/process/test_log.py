@@ -445,5 +445,6 @@ def test_a_rename_to_a_disk_that_refuses_does_not_destroy_the_value(make_cluster
         client.rename(here, there)
     await_event("no escrow can be made", lambda: client.info("persistence")["log_escrow_failures"], every=0.1)
     kill_everything(cluster)
+    (cluster.directory / "wal/shard-1/mirror").unlink(missing_ok=True)  # as a power failure may
     cluster.start_again()
     assert cluster.client().mget(here, there) == ["safe", None]

@@ -1,4 +1,5 @@
-"""A host's disk. preload/disk.c records how to undo its unsynced writes.
+"""A host's disk. preload/disk.c records how to undo its unsynced writes. It cannot see the stores into a WAL's mirror,
+but that file is never synced, so a power failure may leave it in any state.
 
 Names and truncations count as durable at once; tests/process/power.py covers the syncs of directories.
 """
@@ -39,6 +40,17 @@ def _lose_writes(path, writes, rng):
             file.truncate(size)
 
 
+def _tear(path, older, rng):
+    """Each sector is current, or as it was after the previous power failure. Returns the result."""
+    content, share_kept = bytearray(path.read_bytes()), rng.choice([0, 0.5, 0.9, 1])
+    older = older.ljust(len(content), b"\0")
+    for at in range(0, len(content.rstrip(b"\0")), SECTOR_BYTES):
+        if rng.random() >= share_kept:
+            content[at:at + SECTOR_BYTES] = older[at:min(at + SECTOR_BYTES, len(content))]
+    path.write_bytes(content)
+    return bytes(content)
+
+
 class Disk:
     def __init__(self, host):
         self.path = ROOT / f"disk{host}"
@@ -46,6 +58,7 @@ class Disk:
         UNDO.mkdir(exist_ok=True)
         mount(self.path, SIZE + ",mode=700")
         self._device = controls.host[host].disk_device = self.path.stat().st_dev
+        self._mirrors = {}
 
     def _resize(self, size):
         mount(self.path, size, MS_REMOUNT)
@@ -57,6 +70,8 @@ class Disk:
             if path.is_file() and undo.exists():
                 _lose_writes(path, _unsynced_writes(undo.read_bytes()), rng)
                 undo.unlink()
+            if path.name == "mirror":
+                self._mirrors[path] = _tear(path, self._mirrors.get(path, b""), rng)
 
     def erase(self):
         for path in list(self.path.iterdir()):

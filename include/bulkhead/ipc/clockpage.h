@@ -164,8 +164,6 @@ struct clockpage {
 	_Atomic uint64_t repairing_shards;
 	/* When this node last changed a replicated user, by the monotonic clock, or 0. */
 	_Atomic uint64_t users_changed_us;
-	/* A service manager keeps the shared memory if all processes are killed. */
-	_Atomic uint32_t is_memory_kept;
 	/* Counts the reshards for another placement rule. It changes only while no worker runs. */
 	_Atomic uint32_t rule_changes;
 	/* A WAL has made no progress for so long that writes may fail. */

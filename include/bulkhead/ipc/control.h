@@ -260,6 +260,7 @@ enum log_request {
 	LOG_GO_ON,  /* answer: the last file, to be read and written */
 	LOG_NEXT,   /* answer: an empty file behind the last one, to be read and written */
 	LOG_ESCROW, /* answer: the escrow (log/escrow.h), to be read; or ENOENT */
+	LOG_MIRROR, /* answer: the file for log/mirror.h, and its length in `last` */
 	/* A checkpoint has the number of the file with which the log goes on behind it; the files
 	 * before that one, and older checkpoints, are covered by it. */
 	LOG_CHECKPOINT,      /* answer: the newest one before `number`, to be read; or ENOENT */

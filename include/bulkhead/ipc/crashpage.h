@@ -5,6 +5,7 @@
 #define BULKHEAD_IPC_CRASHPAGE_H
 
 #include <stdatomic.h>
+#include <stdbool.h>
 #include <stdint.h>
 
 #define CRASHPAGE_MAGIC 0x6873617263484275ull
@@ -42,6 +43,8 @@ struct crashpage {
 	char text[4096];          /* zero-terminated last words */
 	_Atomic uint32_t is_idle; /* asleep, with no heartbeat for a second: net/ticker.h */
 	uint32_t is_external;     /* another process has sent the fatal signal */
+	_Atomic bool
+		is_in_mirror; /* the main thread changes nothing but the file of log/mirror.h */
 };
 _Static_assert(sizeof(struct crashpage) <= CRASHPAGE_BYTES, "fits its segment");
 

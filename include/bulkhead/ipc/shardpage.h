@@ -200,6 +200,7 @@ struct log_words {
 	/* `end` and `last_key` as they were between two transactions: what is to be written. */
 	_Alignas(64) _Atomic uint64_t committed;
 	_Atomic uint64_t committed_key;
+	_Atomic uint64_t mirrored; /* the unwritten frames before it are in log/mirror.h's file */
 	/* Written by the thread that writes the files. */
 	_Alignas(64) _Atomic uint64_t written; /* everything before it is in files */
 	_Atomic uint64_t synced;               /* and on the disk */
@@ -210,6 +211,7 @@ struct log_words {
 	_Atomic uint32_t is_doubtful;
 	_Atomic uint64_t disk_job; /* number of the file operations under way; 0: none */
 	uint64_t syncs, failures;
+	_Atomic uint32_t salt; /* in the mark of the file that is written now; 0: not yet */
 	struct log_part part[LOG_PARTS_MAX]; /* by number % LOG_PARTS_MAX */
 };
 

@@ -34,7 +34,8 @@ _Static_assert(sizeof(struct wal_head) == 48, "part of files");
 
 struct wal_mark {
 	uint64_t stable;
-	uint32_t reserved, crc; /* likewise */
+	uint32_t salt; /* log/mirror.h; 0: none */
+	uint32_t crc;  /* likewise */
 };
 
 /* As the system calls of these names: -1 with errno. */
@@ -71,7 +72,10 @@ int wal_read_all(const struct wal_io *io, int fd, void *p, uint64_t n, off_t at,
 int wal_write_rule(const struct wal_io *io, const struct wal_file *f);
 int wal_write_head(const struct wal_io *io, const struct wal_file *f, uint32_t shard,
 		   uint32_t shards);
-int wal_write_mark(const struct wal_io *io, const struct wal_file *f, uint64_t stable);
+int wal_write_mark(const struct wal_io *io, const struct wal_file *f, uint64_t stable,
+		   uint32_t salt);
+/* Sets *ret to 0 if the file has no valid mark. */
+int wal_read_salt(const struct wal_io *io, const struct wal_file *f, uint32_t *ret);
 
 enum wal_head_state {
 	WAL_HEAD_GOOD,

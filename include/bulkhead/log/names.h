@@ -12,6 +12,7 @@
 #define CHECKPOINT_SUFFIX ".checkpoint"
 #define ESCROW_NAME "escrow" /* in LOG_DIR: log/escrow.h */
 #define SPILL_NAME "spill"   /* in a shard's directory: base/spill.h */
+#define MIRROR_NAME "mirror" /* likewise: log/mirror.h */
 /* Exists while the WAL holds an incomplete load of Redis files (ADR 30). */
 #define WAL_LOADING_PATH LOG_DIR "/loading"
 /* In LOG_DIR: a member's archive was restored outside its cluster, and no server has used it yet.

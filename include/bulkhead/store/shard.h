@@ -183,6 +183,8 @@ struct journal {
 	struct wal *wal;
 	struct buf frame;                 /* its effects; empty: none yet */
 	void (*append)(struct shard *sh); /* puts it into the log buffer; NULL: there is no log */
+	/* After the commit of a frame, before direct readers see the changes; may be NULL. */
+	void (*on_commit)(struct shard *sh);
 	/* Of an operation over several shards that may write: its key, and all that take part. */
 	uint64_t key, shards;
 	const void *moved_to; /* where append() has put the bytes that `frame` has lost, or NULL */

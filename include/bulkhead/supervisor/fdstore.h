@@ -21,9 +21,6 @@ int fdstore_peek(const char *name);
  * start. */
 void fdstore_open(void);
 
-/* Returns true if there is a store, and $FDSTORE says that it has room for any node. */
-bool fdstore_holds_all(void);
-
 /* True if the descriptors come from the supervisor that executed this one (upgrade/inherit.h). */
 bool fdstore_is_from_upgrade(void);
 

@@ -22,6 +22,8 @@ bool proc_has_exited(pid_t pid, int *ret_status);
  * system call. Those never run program code again, but their calls may still take effect.
  * *ret_status is as above. */
 bool proc_is_stuck_exiting(pid_t pid, int *ret_status);
+/* The same for a killed child whose main thread is one of those. *ret_status says SIGKILL. */
+bool proc_is_stuck_killed(pid_t pid, int *ret_status);
 
 /* Returns true if `pid`, an unreaped child, has begun to dump core, and all its threads have taken
  * the fatal signal: then none runs program code or a system call again. */

@@ -28,6 +28,7 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/base/spill.h"
+#include "bulkhead/log/mirror.h"
 #include "bulkhead/log/names.h"
 #include "bulkhead/log/newer.h"
 #include "bulkhead/log/rule.h"
@@ -322,6 +323,18 @@ static int remove_covered(struct archive_backlog *backlog, int dir,
 	return remove_name(dir, name);
 }
 
+static int open_mirror(int dir, uint64_t *ret_bytes)
+{
+	const int fd = log_open_name(dir, MIRROR_NAME, O_RDWR | O_CREAT);
+	struct stat st;
+
+	*ret_bytes = fd >= 0 && fstat(fd, &st) == 0 ? (uint64_t)st.st_size : WAL_MIRROR_BYTES_MIN;
+	/* If this fails, the file can still be read, and the worker's first store fails. */
+	if (*ret_bytes < WAL_MIRROR_BYTES_MIN && ftruncate(fd, WAL_MIRROR_BYTES_MIN) == 0)
+		*ret_bytes = WAL_MIRROR_BYTES_MIN;
+	return fd;
+}
+
 /* A descriptor or a negative errno. */
 static int perform(struct request *r, int dir)
 {
@@ -345,6 +358,8 @@ static int perform(struct request *r, int dir)
 		return log_open_next(dir, answer->last, &answer->number);
 	case LOG_ESCROW:
 		return log_open_name(r->dir_fd, LOG_DIR "/" ESCROW_NAME, O_RDONLY);
+	case LOG_MIRROR:
+		return open_mirror(dir, &answer->last);
 	case LOG_CHECKPOINT:
 		return open_checkpoint(dir, &there, answer);
 	case LOG_CHECKPOINT_NEW:
@@ -368,14 +383,15 @@ static int perform(struct request *r, int dir)
 
 /* There may be nothing more to remove, no checkpoint, or another process at work: an exporter that
  * has not opened all files yet, an archiver that has not copied them, or a worker that outlived its
- * supervisor. A worker does without a spill file. */
+ * supervisor. A worker does without a spill file or a mirror. */
 static bool is_expected(uint32_t request, int err)
 {
 	return (err == -ENOENT &&
 		(request == LOG_REMOVE || request == LOG_CHECKPOINT ||
 		 request == LOG_CHECKPOINT_DROP || request == LOG_ESCROW || request == LOG_READ)) ||
 	       (err == -EAGAIN && (request == LOG_DIRECTORY || request == LOG_REMOVE)) ||
-	       (err == -EBUSY && request == LOG_REMOVE) || request == LOG_SPILL;
+	       (err == -EBUSY && request == LOG_REMOVE) || request == LOG_SPILL ||
+	       request == LOG_MIRROR;
 }
 
 static void answer_to(const struct node *node, uint32_t shard, struct control_log *answer, int fd)
@@ -569,7 +585,8 @@ void logfiles_asked(const struct node *node, const struct role_status *from,
 		answer_lock(node, shard, &answer);
 	else if (request->request == LOG_SPILL && request->number == SPILL_OF_PREDECESSOR)
 		answer_to(node, shard, &answer, kept_spills_get(shard));
-	else if ((request->request == LOG_DIRECTORY || request->request == LOG_SPILL) &&
+	else if ((request->request == LOG_DIRECTORY || request->request == LOG_SPILL ||
+		  request->request == LOG_MIRROR) &&
 		 from->has_stuck)
 		answer_to(node, shard, &answer, -EWOULDBLOCK);
 	else if (request->request == LOG_REMOVE && exports_hold_files())

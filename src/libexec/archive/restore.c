@@ -266,7 +266,7 @@ static void finish_log(const struct download *j, const struct restored *log)
 	if (ftruncate(log->fd, wal_offset(&file, log->limit)) != 0)
 		err = -errno;
 	if (err == 0)
-		err = wal_write_mark(&wal_disk, &file, log->limit);
+		err = wal_write_mark(&wal_disk, &file, log->limit, 0);
 	if (err == 0)
 		err = wal_write_rule(&wal_disk, &file);
 	if (err == 0)

@@ -32,6 +32,7 @@ struct source {
 	unsigned shard;
 	int dir;
 	uint64_t checkpoint; /* its number; 0: there is none */
+	bool is_running;     /* the server is */
 	bool is_snapshot;    /* `file` is all there is */
 	struct checkpoint_file file;
 	struct checkpoint_facts facts; /* as its end says them */
@@ -55,6 +56,11 @@ uint64_t source_bytes(const struct source *s);
 /* Ends the process if reading has ended elsewhere than it should. `why`: of a frame that was
  * refused, or NULL. */
 void source_check_end(const struct source *s, const struct wal_end *end, const char *why);
+
+/* ---- mirror.c ---- */
+
+/* Makes reads through s->files.io see the frames that only the mirror has (log/mirror.h). */
+void source_add_mirror(struct source *s);
 
 /* ---- cut.c ---- */
 

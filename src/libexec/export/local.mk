@@ -14,6 +14,7 @@ src_bulkhead_export_SOURCES = \
 	src/libexec/export/keys.c \
 	src/libexec/export/lineage.c \
 	src/libexec/export/main.c \
+	src/libexec/export/mirror.c \
 	src/libexec/export/output.c \
 	src/libexec/export/revert.c \
 	src/libexec/export/slices.c \

@@ -44,7 +44,9 @@ static struct log_inventory must_list(const struct source *s)
 void source_open(struct source *s, int dir_fd, unsigned shard, bool is_running)
 {
 	char name[LOG_NAME_BYTES];
-	*s = (struct source){ .shard = shard, .file.fd = -1, .limit = UINT64_MAX };
+	*s = (struct source){
+		.shard = shard, .is_running = is_running, .file.fd = -1, .limit = UINT64_MAX
+	};
 	log_shard_dir(name, shard);
 	s->dir = openat(dir_fd, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC | O_NOFOLLOW);
 	if (s->dir < 0)
@@ -106,8 +108,10 @@ void source_open_log(struct source *s)
 		(void)fstat(s->log[i], &st);
 		s->log_bytes += (uint64_t)st.st_size;
 	}
-	(void)flock(s->dir, LOCK_UN); /* what is open stays readable */
 	wal_find_segments(&s->files, &s->index);
+	if (!s->is_running)
+		source_add_mirror(s);
+	(void)flock(s->dir, LOCK_UN); /* what is open stays readable */
 	if (s->index.end.verdict != WAL_WHOLE)
 		source_check_end(s, &s->index.end, NULL);
 	if (s->index.count > 0 ? s->index.segment[0].begin > s->files.base : s->files.base > 0)

@@ -68,10 +68,13 @@ static void watch_request(const struct role_status *worker, const struct shardpa
  * and covers every cause: a write, a sync, or a next file that does not arrive. An idle shard moves
  * no LSN, though a checkpoint waits for the thread, so its jobs count too. */
 static void watch_wal(const struct node *node, const struct role_status *worker,
-		      const struct log_words *wal, uint32_t elapsed_ms)
+		      const struct shardpage *page, uint32_t elapsed_ms)
 {
 	struct watch *w = &watches[worker->index];
-	const uint64_t committed = wal->committed, was_ms = w->wal_ms;
+	const struct log_words *wal = &page->log;
+	/* A worker that waits for the disk in the mirror has not handed that frame over. */
+	const uint64_t committed = page->undo_len == 0 ? wal->end : wal->committed;
+	const uint64_t was_ms = w->wal_ms;
 	const uint64_t position =
 		node->settings.appendfsync == FSYNC_NO ? wal->written : wal->synced;
 	const uint64_t job = wal->disk_job;
@@ -189,7 +192,7 @@ void watch_tick(const struct node *node)
 			worker.heartbeat == HEARTBEAT_FROZEN ? 0 : MIN(node->tick_ms, TICK_MAX_MS);
 
 		watch_request(&worker, page, elapsed_ms);
-		watch_wal(node, &worker, &page->log, elapsed_ms);
+		watch_wal(node, &worker, page, elapsed_ms);
 		watch_copiers(&worker, &page->checkpoint, elapsed_ms);
 		watch_rate(node, i);
 		saturation_note(&watches[i].saturation,

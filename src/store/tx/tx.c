@@ -277,6 +277,8 @@ static void finish(struct shard *sh, bool is_committed)
 		atomic_signal_fence(memory_order_seq_cst);
 		FAULT_POINT("tx-committed");
 	}
+	if (sh->journal.frame.len > 0 && is_committed && sh->journal.on_commit != NULL)
+		sh->journal.on_commit(sh);
 	tx_unlock(sh);
 	if (sh->watches)
 		watch_settle(sh, is_committed);

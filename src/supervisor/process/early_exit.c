@@ -95,6 +95,16 @@ static bool read_dump(const struct slot *slot, siginfo_t *ret)
 	return slot->role == ROLE_WORKER && mark != 0 && proc_is_dumping_core(slot->pid);
 }
 
+/* Any other call of a main thread might still change the shared memory. The flag is final only
+ * once the thread is known to be stuck. */
+static bool read_stuck_end(const struct slot *slot, siginfo_t *ret)
+{
+	const _Atomic bool *is_in_mirror = &slot->crashpage->is_in_mirror;
+
+	return read_end(slot, proc_is_stuck_exiting, ret) ||
+	       (*is_in_mirror && read_end(slot, proc_is_stuck_killed, ret) && *is_in_mirror);
+}
+
 void early_exit_check_stuck(struct slot *slot)
 {
 	siginfo_t info;
@@ -104,7 +114,7 @@ void early_exit_check_stuck(struct slot *slot)
 		slot->early_exit.on_ended(slot, &info);
 		return;
 	}
-	if (slot->sup->node.is_stopping || !read_end(slot, proc_is_stuck_exiting, &info) ||
+	if (slot->sup->node.is_stopping || !read_stuck_end(slot, &info) ||
 	    !reap_later(slot->sup, slot->pid))
 		return;
 	log_warn("%s %u (pid %d) has ended, but one of its threads is still waiting for a disk",

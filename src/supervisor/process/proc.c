@@ -141,30 +141,49 @@ bool proc_is_dumping_core(pid_t pid)
 	return has_dumper;
 }
 
-/* The end of a process marks all its threads with SIGKILL before the main thread becomes a zombie.
- * One that sleeps in the kernel after that handles the signal before it returns. */
-bool proc_is_stuck_exiting(pid_t pid, int *ret_status)
+/* A thread that sleeps in the kernel with SIGKILL pending handles it before it returns. */
+static bool is_stuck(const struct task_stat *stat)
 {
-	struct task_stat leader, stat;
-	pid_t threads[THREADS_MAX];
-	int stuck = 0;
+	return stat->state == 'D' && (stat->field[STAT_PENDING_SIGNALS] & 1L << (SIGKILL - 1));
+}
 
-	if (!read_stat(pid, pid, &leader) || leader.state != 'Z' ||
-	    leader.field[STAT_PARENT] != getpid())
-		return false;
+/* Returns the number of threads besides the main one, or -1 unless all of them are stuck. */
+static int count_other_stuck(pid_t pid)
+{
+	pid_t threads[THREADS_MAX];
 	const int n = list_threads(pid, threads);
+	struct task_stat stat;
 
 	for (int i = 0; i < n; i++) {
-		if (threads[i] == pid)
-			continue;
 		if (!read_stat(pid, threads[i], &stat) || stat.field[STAT_THREADS] != n ||
-		    stat.state != 'D' || !(stat.field[STAT_PENDING_SIGNALS] & 1L << (SIGKILL - 1)))
-			return false;
-		stuck++;
+		    (threads[i] != pid && !is_stuck(&stat)))
+			return -1;
 	}
-	if (stuck > 0)
-		*ret_status = (int)leader.field[STAT_EXIT_CODE];
-	return stuck > 0;
+	return n - 1;
+}
+
+/* The end of a process marks all its threads with SIGKILL before the main thread becomes a zombie.
+ */
+bool proc_is_stuck_exiting(pid_t pid, int *ret_status)
+{
+	struct task_stat leader;
+
+	if (!read_stat(pid, pid, &leader) || leader.state != 'Z' ||
+	    leader.field[STAT_PARENT] != getpid() || count_other_stuck(pid) <= 0)
+		return false;
+	*ret_status = (int)leader.field[STAT_EXIT_CODE];
+	return true;
+}
+
+bool proc_is_stuck_killed(pid_t pid, int *ret_status)
+{
+	struct task_stat leader;
+
+	if (!read_stat(pid, pid, &leader) || !is_stuck(&leader) ||
+	    leader.field[STAT_PARENT] != getpid() || count_other_stuck(pid) < 0)
+		return false;
+	*ret_status = SIGKILL;
+	return true;
 }
 
 void proc_lower_priority(pid_t pid)

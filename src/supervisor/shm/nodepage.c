@@ -406,7 +406,6 @@ void nodepage_complete(const struct node *node)
 	__atomic_store_n(&page->commands.count, command_numbers()->count, __ATOMIC_RELEASE);
 	if (!nodepage_is_torn(&sup->node))
 		atomic_store_explicit(&page->state, NODEPAGE_WHOLE, memory_order_release);
-	sup->node.clock_page->is_memory_kept = !nodepage_is_torn(&sup->node) && fdstore_holds_all();
 }
 
 void nodepage_note_saved(struct supervisor *sup)
@@ -437,8 +436,6 @@ void nodepage_tear(struct supervisor *sup, const char *name, int err)
 		 sup->node.settings.appendonly ? "with a recovery from disk, which takes longer"
 					       : "empty");
 	atomic_store_explicit(&page->state, NODEPAGE_TORN, memory_order_release);
-	if (sup->node.clock_page)
-		sup->node.clock_page->is_memory_kept = false;
 }
 
 _Atomic uint64_t *nodepage_wal_state(const struct node *node)

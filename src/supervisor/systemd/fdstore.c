@@ -71,16 +71,6 @@ int fdstore_peek(const char *name)
 	return i < count ? LISTEN_FDS_START + (int)i : -1;
 }
 
-bool fdstore_holds_all(void)
-{
-	enum { DESCRIPTORS_MAX = 1024 }; /* as in the unit */
-	const char *text = getenv("FDSTORE");
-	uint64_t n;
-
-	return notify_is_on() && text && num_parse_u64(text, strlen(text), &n) &&
-	       n >= DESCRIPTORS_MAX;
-}
-
 void fdstore_open(void)
 {
 	const char *text = getenv("LISTEN_FDNAMES");

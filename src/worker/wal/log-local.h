@@ -6,6 +6,7 @@
 
 #include "bulkhead/log/buffer.h"
 #include "bulkhead/log/escrow.h"
+#include "bulkhead/log/mirror.h"
 #include "bulkhead/log/parts.h"
 #include "bulkhead/log/reader.h"
 #include "bulkhead/log/writer.h"
@@ -25,10 +26,18 @@ enum { LARGE_WRITE_BYTES = 1 << 20 };
 
 enum { LOG_TAIL_FILES_MAX = 8 };
 
+struct worker_mirror {
+	struct wal_mirror file;
+	bool is_asked, has_warned;
+	uint64_t retried_ms;
+	uint64_t awaited; /* the lowest LSN that a reply waits for, or 0 */
+};
+
 struct worker_log {
 	struct wal wal;
 	struct worker *w;
 	struct wal_peers peers;
+	struct worker_mirror mirror;
 	struct wal_files files;  /* as the predecessor has left them */
 	uint64_t last_synced;    /* when the log was settled last */
 	uint64_t napped_at;      /* what was committed at the last nap */
@@ -124,6 +133,24 @@ _Noreturn void log_refuse_files(const struct worker_log *log, int error, const c
 
 /* log_tail.c: the answer to its request for a file, which may be -1. Takes the descriptor. */
 void log_tail_take(struct worker_log *log, uint64_t number, int fd);
+
+/* mirror_file.c */
+/* From now on each frame is mirrored at its commit. Call after wal_attach(). */
+void mirror_file_attach(struct worker_log *log);
+/* Mirrors what could not be at its commit. The buffer must have no uncommitted frame. */
+void mirror_file_update(struct worker_log *log);
+/* Asks for the file if it is needed, and does not wait. The answer goes to mirror_file_take(). */
+void mirror_file_ask(struct worker_log *log);
+void mirror_file_take(struct worker_log *log, const struct control_log *answer, int fd);
+void mirror_file_tick(struct worker_log *log, uint64_t now_ms, bool is_calm);
+/* Call only when all frames are written. */
+void mirror_file_empty(struct worker_log *log);
+/* Without appendfsync always: returns the LSN up to which replies may be published. */
+uint64_t mirror_file_reply_limit(const struct worker_log *log);
+/* At a start from files: writes the frames that only the mirror has to the newest WAL file. Returns
+ * 0, or the negative errno of that write. */
+int mirror_file_recover(struct worker_log *log, const struct wal_files *files,
+			const struct wal_index *index);
 
 /* log_repair.c */
 /* Returns true if the shard's files have been set aside, and it has no new ones yet. */

@@ -2,8 +2,8 @@
  *
  *   request → tx_commit: data, positions, reply and frame at once
  *     → log_turn: the writer may have it
- *     → appendfsync everysec, no: the reply is shown at once; the frame is in memory that survives
- *       this process
+ *     → appendfsync everysec, no: the reply is shown when the mirror or a WAL file has the frame,
+ *       which is normally at once
  *     → always: the reply is shown when everything that was committed before it is final
  *       (log/parts.h); meanwhile the next requests run, and one sync serves all that wait
  *
@@ -283,6 +283,8 @@ void log_stop(struct worker *w)
 	log_await(log, may_end);
 	atomic_store_explicit(&log->order, WRITER_ENDS, memory_order_release);
 	log_await(log, has_ended);
+	if (is_written(log) && !is_restart(log))
+		mirror_file_empty(log);
 }
 
 /* ---- while it runs ---- */
@@ -291,6 +293,8 @@ static void hand_over(struct worker_log *log)
 {
 	struct log_words *l = words(log->w);
 	uint64_t end = load(&l->end);
+	if (end != wal_kept_lsn(l))
+		mirror_file_update(log);
 	if (end == load(&l->committed))
 		return;
 	/* Other shards acknowledge later writes once this is synced. If this worker crashes, those
@@ -366,10 +370,12 @@ static void forget_log(struct shardpage *page)
 
 void log_attach(struct worker *w)
 {
-	if (!w->log)
+	if (!w->log) {
 		forget_log(w->page);
-	else if (!w->shard.journal.wal)
+	} else if (!w->shard.journal.wal) {
 		wal_attach(&w->log->wal, &w->shard, wait_for_writer);
+		mirror_file_attach(w->log);
+	}
 	maintain_unsynced(w);
 }
 
@@ -432,6 +438,7 @@ void log_tick(struct worker *w)
 	log->tick_end = end;
 	if (now_ms - log->busy_ms >= CALM_MS)
 		release_buffer(log, TICK_RELEASE_BYTES);
+	mirror_file_tick(log, now_ms, now_ms - log->busy_ms >= CALM_MS);
 }
 
 bool log_needs_tick(const struct worker *w)
@@ -514,6 +521,7 @@ void log_turn(struct worker *w)
 	log_report(log);
 	if (wants_next(log))
 		log_ask_next(log);
+	mirror_file_ask(log);
 }
 
 void log_hurry(struct worker *w)
@@ -588,16 +596,33 @@ bool log_exempts(const struct worker *w, const struct exec *x)
 	       reads_durable_keys(w, x);
 }
 
+/* Without appendfsync always, replies wait only for frames that the mirror has not taken. */
+static bool shows_kept(struct worker_log *log, struct link *l, uint64_t *applied,
+		       uint64_t *reply_tail)
+{
+	const uint64_t end = load(&words(log->w)->end);
+	const uint64_t limit = counts(log) ? mirror_file_reply_limit(log) : UINT64_MAX;
+	if (end <= limit) {
+		l->held_count = 0;
+		return true;
+	}
+	link_hold(l, (struct held_replies){ end, *applied, *reply_tail });
+	unsigned n = 0;
+	while (n < l->held_count && l->held[n].end <= limit)
+		n++;
+	if (n < l->held_count && (log->mirror.awaited == 0 || l->held[n].end < log->mirror.awaited))
+		log->mirror.awaited = l->held[n].end;
+	return link_release(l, n, applied, reply_tail);
+}
+
 /* All of them wait, for a read may have seen what is not on the disk yet. When the disk refuses,
  * nobody waits: replies are flagged instead, and the proxy answers an error for those with data. */
 bool log_shows(struct worker *w, struct link *l, uint64_t *applied, uint64_t *reply_tail)
 {
 	struct worker_log *log = w->log;
 	hand_over(log); /* the next request may take long */
-	if (log->fsync != FSYNC_ALWAYS || !counts(log)) {
-		l->held_count = 0;
-		return true;
-	}
+	if (log->fsync != FSYNC_ALWAYS || !counts(log))
+		return shows_kept(log, l, applied, reply_tail);
 	struct held_replies now = { load(&words(w)->end), *applied, *reply_tail };
 	link_hold(l, now);
 	unsigned n = 0;
@@ -616,6 +641,11 @@ bool log_has_news(struct worker *w)
 {
 	if (!w->log || w->log->order == WRITER_WAITS)
 		return false;
+	if (w->log->mirror.awaited != 0 &&
+	    w->log->mirror.awaited <= mirror_file_reply_limit(w->log)) {
+		w->log->mirror.awaited = 0;
+		return true;
+	}
 	if (w->log->fsync != FSYNC_ALWAYS)
 		return load(&words(w)->synced) != w->log->last_synced;
 	uint64_t before = load(&words(w)->stable);

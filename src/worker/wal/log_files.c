@@ -69,6 +69,11 @@ void log_told(struct worker *w, struct control_message *msg)
 		msg->fd = -1;
 		return;
 	}
+	if (answer->request == LOG_MIRROR && log->mirror.is_asked) {
+		mirror_file_take(log, answer, msg->fd);
+		msg->fd = -1;
+		return;
+	}
 	if (answer->request != LOG_NEXT || !log->is_next_asked) {
 		log->answer = *answer;
 		log->answer_fd = msg->fd;

@@ -318,14 +318,14 @@ static void pause_for_disk(struct worker_log *log, int err)
 }
 
 /* A failing disk is waited for. Other errors, such as wrong permissions, need an operator. */
-static void open_last(struct worker_log *log)
+static bool must_append_again(struct worker_log *log, int err)
 {
-	int err;
-	while ((err = log_open_last(log)) != 0) {
-		if (err != -EROFS && err != -EIO && err != -ENOSPC && err != -EDQUOT)
-			log_refuse_files(log, -err, "cannot append to the WAL: %s", strerror(-err));
-		pause_for_disk(log, err);
-	}
+	if (err == 0)
+		return false;
+	if (err != -EROFS && err != -EIO && err != -ENOSPC && err != -EDQUOT)
+		log_refuse_files(log, -err, "cannot append to the WAL: %s", strerror(-err));
+	pause_for_disk(log, err);
+	return true;
 }
 
 static bool try_write_rest(struct worker_log *log)
@@ -374,7 +374,8 @@ static void load_shard(struct worker_log *log)
 {
 	struct wal_files files = log->files;
 	struct wal_index index;
-	open_last(log);
+	while (must_append_again(log, log_open_last(log)))
+		;
 	write_rest(log);
 	files.last = log->writer.file.number;
 	log_load_checkpoint(log, &files);
@@ -495,6 +496,8 @@ static void load_node(struct worker_log *log)
 		      shards, log->w->shards,
 		      shards > log->w->shards ? ": one is missing" IF_GONE : "");
 	refuse_emptied(log, &index);
+	while (must_append_again(log, mirror_file_recover(log, &files, &index)))
+		;
 	found.last_key = files.operation;
 	struct wal_end last = wal_survey(&files, &index, &found);
 	refuse_unusable(log, index.end.verdict != WAL_WHOLE ? &index.end : &last);

@@ -5,10 +5,9 @@
  * A kill takes it away at any instruction, as the main thread. What it leaves is in order: bytes go
  * to the place that their position says, and `written` and `synced` move after them.
  *
- * A wake-up costs more than a short write. So a frame that nobody waits for is written at once only
- * if the last write is an interval old, and otherwise at the end of that interval. The main
- * thread sets the timer for that, so an interval without frames wakes nobody. The interval is long
- * where the buffer outlives all processes.
+ * A wake-up costs more than a short write. So a frame that the mirror has (log/mirror.h) is
+ * written at once only if the last write is an interval old, and otherwise at the end of that
+ * interval. The main thread sets the timer for that, so an interval without frames wakes nobody.
  */
 #include <errno.h>
 #include <poll.h>
@@ -19,8 +18,7 @@
 #include "wal/log-local.h"
 
 enum {
-	WRITE_INTERVAL_NS = 5000000,
-	KEPT_WRITE_INTERVAL_NS = 100000000,
+	WRITE_INTERVAL_NS = 100000000,
 	RETRY_MS = 100, /* after a failure */
 	SYNC_MS = 1000, /* appendfsync everysec */
 	FILL_BYTES = 256 << 10,
@@ -115,10 +113,17 @@ static uint64_t unwritten_bytes(const struct worker_log *log)
 	return committed(log) - atomic_load_explicit(&words(log)->written, memory_order_relaxed);
 }
 
+/* Returns true if the mirror lacks frames before `lsn`, so that replies wait for their write. */
+static bool is_unmirrored(const struct worker_log *log, uint64_t lsn)
+{
+	return lsn > atomic_load_explicit(&words(log)->mirrored, memory_order_relaxed);
+}
+
 /* Returns how long the unwritten frames may still wait, in an interval that ends at `due_ns`. */
 static uint64_t write_delay_ns(const struct worker_log *log, uint64_t due_ns)
 {
-	if (mode(log) == FSYNC_ALWAYS || unwritten_bytes(log) >= LARGE_WRITE_BYTES)
+	if (mode(log) == FSYNC_ALWAYS || unwritten_bytes(log) >= LARGE_WRITE_BYTES ||
+	    is_unmirrored(log, committed(log)))
 		return 0;
 	uint64_t now_ns = clock_mono_ns();
 	return due_ns > now_ns ? due_ns - now_ns : 0;
@@ -138,13 +143,11 @@ void log_schedule_write(struct worker_log *log)
 		doorbell_ring(&log->writer_bell);
 }
 
-/* The long interval ends when the next sync is due, so that a power failure loses no more. */
+/* The interval ends when the next sync is due, so that a power failure loses no more. */
 static uint64_t next_write_ns(const struct worker_log *log)
 {
 	const uint64_t now_ns = clock_mono_ns(), sync_ns = log->synced_ns + SYNC_MS * 1000000ull;
-	if (!log->w->clock->is_memory_kept)
-		return now_ns + WRITE_INTERVAL_NS;
-	const uint64_t due_ns = now_ns + KEPT_WRITE_INTERVAL_NS;
+	const uint64_t due_ns = now_ns + WRITE_INTERVAL_NS;
 	return sync_ns > now_ns && sync_ns < due_ns ? sync_ns : due_ns;
 }
 
@@ -301,7 +304,8 @@ static bool concerns_main_thread(const struct worker_log *log, const struct prog
 	const struct progress now = progress(log);
 	return now.synced_ns != before->synced_ns || now.file != before->file ||
 	       now.error != before->error || now.written - before->written >= LARGE_WRITE_BYTES ||
-	       log->writer.spare.fd < 0;
+	       log->writer.spare.fd < 0 ||
+	       (now.written != before->written && is_unmirrored(log, now.written));
 }
 
 void *log_writer_main(void *arg)
