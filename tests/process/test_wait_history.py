@@ -1,19 +1,20 @@
 """WAIT and WAITAOF confirm a write if and only if it is in the primary's history. In cluster mode connections outlast a failover."""
 import contextlib
+import re
 import time
 
 import pytest
 import redis
 
 from harness import await_event
-from support.failover import ask, await_spread, call, connection, fail_over, owner_of
+from support.failover import ask, await_spread, call, connection, fail_over, owner_of, primary_of
 
 CONFIRMED = (1, 2, [1, 1], [1, 2])
 
 
-def start(make_mesh):
+def start(make_mesh, **options):
     """Returns the mesh, the primary of {t}, and another tag of that node in another partition."""
-    mesh = make_mesh([1, 2, 1], relayed=True, writers="primary", cluster_enabled="yes")
+    mesh = make_mesh([1, 2, 1], relayed=True, writers="primary", cluster_enabled="yes", **options)
     await_spread(mesh)
     old = owner_of(mesh, "{t}")
     return mesh, old, next(tag for tag in (f"{{u{i}}}" for i in range(50)) if owner_of(mesh, tag) is old)
@@ -30,9 +31,19 @@ def write(link):
     await_event("it takes a write", lambda: ask(link, "SET", "{t}new", 1) == "OK", every=0.05)
 
 
-@pytest.mark.parametrize("wait, restart", [("WAIT 1", None), ("WAITAOF 1 1", "restart proxy 0"), ("WAIT 1", "upgrade")])
-def test_only_the_connections_that_have_lost_a_write_get_an_error(make_mesh, wait, restart):
-    mesh, old, other_tag = start(make_mesh)
+def move(node, links):
+    """Moves each connection to another proxy."""
+    def proxy_of(link):
+        return re.search(r"this_proxy:(\d+)", ask(link, "INFO", "bulkhead"))[1]
+    assert call(node, "CONFIG", "SET", "proxy-balance", "rotate") == "OK"
+    for link in links:
+        first = proxy_of(link)
+        await_event("it has moved", lambda link=link, first=first: proxy_of(link) != first)
+
+
+@pytest.mark.parametrize("wait, change", [("WAIT 1", "move"), ("WAITAOF 1 1", "restart proxy 0"), ("WAIT 1", "upgrade")])
+def test_only_the_connections_that_have_lost_a_write_get_an_error(make_mesh, wait, change):
+    mesh, old, other_tag = start(make_mesh, proxies=2 if change == "move" else 1)
     with contextlib.ExitStack() as stack:
         blocked, repeating, rewriting, earlier, elsewhere = (stack.enter_context(connection(old.port)) for _ in range(5))
         assert ask(earlier, "SET", "{t}session", "one") == ask(elsewhere, "SET", other_tag, 1) == "OK"
@@ -48,8 +59,10 @@ def test_only_the_connections_that_have_lost_a_write_get_an_error(make_mesh, wai
         with pytest.raises(redis.ResponseError, match="UNCERTAIN"):
             blocked.read_response()
         write(rewriting)
-        if restart:
-            old.ctl(*restart.split())
+        if change == "move":
+            move(old, [repeating, rewriting, earlier])
+        else:
+            old.ctl(*change.split())
         for link in repeating, repeating, rewriting, rewriting:
             assert "UNCERTAIN" in str(ask(link, *wait.split(), 0))
         for link in earlier, elsewhere:
@@ -75,3 +88,17 @@ def test_a_wait_outlasts_a_handover(make_mesh):
         assert ask(link, "SET", "{t}session", "one") == "OK"
         fail_over(old)
         assert ask(link, "WAIT", 2, 0) == 2
+
+
+def test_strong_mode_does_not_confirm_a_write_that_was_undone(make_mesh):
+    mesh = make_mesh([1, 1, 1], relayed=True, consistency="strong", cluster_enabled="yes")
+    old = primary_of(mesh)
+    rest = [node for node in mesh if node is not old]
+    with connection(old.port) as link:
+        write(link)
+        mesh.partition([old], rest, mode="silent")
+        assert ask(link, "SET", "{t}session", "lost").startswith("UNCERTAIN")
+        primary_of(rest)
+        mesh.heal()
+        assert call(primary_of(mesh), "EXISTS", "{t}session") == 0
+        assert "UNCERTAIN" in str(ask(link, "WAIT", 1, 0))

@@ -150,6 +150,7 @@ static struct client *restore_session(int fd, const struct record_head *head,
 	c->is_pinned = head->marks & MARK_PINNED;
 	c->created_ms = head->created_ms;
 	c->active_ms = head->active_ms;
+	c->written = head->written;
 	c->present_ns = head->active_ms * 1000000;
 	client_note_unread(c);
 	c->total_in = head->total_in;
@@ -185,7 +186,6 @@ static void restore_features(struct client *c, const struct record_head *head,
 	c->watch.keys = c->watch.named = (int64_t)head->watched_keys;
 	proxy_stats()->watching_clients += c->watch.shards != 0;
 	redirect_restore(c);
-	c->written = head->written;
 	if (head->marks & MARK_MULTI)
 		transaction_begin(c);
 	each_array(c, FIELD_QUEUE, &field[FIELD_QUEUE], queue_again);
