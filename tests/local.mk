@@ -615,12 +615,10 @@ EXTRA_DIST += \
 	tests/model/commit.pml \
 	tests/model/doorbell.pml \
 	tests/model/block.pml \
-	tests/model/withdraw.pml \
+	tests/model/diverged.pml \
 	tests/model/yield.pml \
-	tests/model/history.pml \
 	tests/model/torn.pml \
 	tests/model/delegation.pml \
-	tests/model/displaced.pml \
 	tests/model/whole.pml \
 	tests/model/hold.pml \
 	tests/model/log.pml \
@@ -651,8 +649,6 @@ EXTRA_DIST += \
 	tests/model/search.pml \
 	tests/model/searchd.pml \
 	tests/model/barrier.pml \
-	tests/model/joint.pml \
-	tests/model/keeper.pml \
 	tests/model/ledger.pml \
 	tests/model/snapshot.pml \
 	tests/model/undo.pml \
