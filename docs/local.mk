@@ -156,16 +156,14 @@ EXTRA_DIST += \
 	docs/adr/0154-the-supervisor-writes-the-audit-log.md \
 	docs/adr/0155-the-running-release-checks-the-data-format.md \
 	docs/adr/0158-peers-acknowledge-definitions.md \
-	docs/adr/0159-the-successors-history-stands.md \
+	docs/adr/0248-a-diverged-node-takes-the-primarys-copy.md \
+	docs/adr/0249-unsent-writes-are-replayed-by-an-operator.md \
 	docs/adr/0161-one-table-of-operations.md \
 	docs/adr/0170-query-extras-cost-nothing-unless-used.md \
 	docs/adr/0187-a-term-orders-definitions.md \
 	docs/adr/0190-a-torn-replica-closes-the-partitions-that-lack-a-part.md \
 	docs/adr/0191-the-member-table-says-that-a-replica-is-torn.md \
-	docs/adr/0192-all-shards-merge-an-unsent-transaction-or-none.md \
-	docs/adr/0193-a-peer-saves-a-definition-before-it-is-given-up.md \
 	docs/adr/0196-a-revocation-holds-against-concurrent-changes.md \
-	docs/adr/0197-a-late-node-saves-its-keys-in-doubt.md \
 	docs/adr/0200-the-search-process-saves-its-indexes.md \
 	docs/adr/0201-old-fields-answer-during-alter.md \
 	docs/adr/0202-a-cursor-makes-its-pages-when-they-are-read.md \
@@ -175,10 +173,8 @@ EXTRA_DIST += \
 	docs/adr/0207-a-document-travels-as-stretches-of-one-walk.md \
 	docs/adr/0208-small-collections-have-no-spare-room.md \
 	docs/adr/0210-copies-of-a-large-element-are-mapped-from-disk.md \
-	docs/adr/0214-a-former-primary-keeps-its-rejected-writes.md \
 	docs/adr/0215-a-torn-replica-can-roll-back.md \
 	docs/adr/0216-data-that-nobody-waited-for.md \
-	docs/adr/0219-a-primary-forwards-its-merge.md \
 	docs/adr/0230-without-a-wal-the-node-fails-as-a-whole.md \
 	docs/adr/0245-unwritten-frames-are-mirrored.md \
 	docs/adr/0253-wait-confirms-a-position-in-one-history.md \
@@ -191,8 +187,6 @@ EXTRA_DIST += \
 	docs/adr/0167-a-start-checks-the-clock-with-the-peers.md \
 	docs/adr/0168-a-new-node-asks-all-members-first.md \
 	docs/adr/0171-a-replica-merges-a-transaction-in-a-round.md \
-	docs/adr/0183-intents-count-against-unsent-writes.md \
-	docs/adr/0184-marks-in-the-wal.md \
 	docs/adr/0188-a-large-removal-is-a-range.md \
 	docs/adr/README.md \
 	docs/internals/CODE.md \

@@ -352,9 +352,6 @@ tests_sim_test_unmerged_SOURCES = tests/sim/test_unmerged.c $(SIMULATOR)
 tests_sim_test_unmerged_LDADD = $(tests_sim_test_mesh_LDADD)
 tests_sim_test_whole_SOURCES = tests/sim/test_whole.c $(SIMULATOR)
 tests_sim_test_whole_LDADD = $(tests_sim_test_mesh_LDADD)
-UNIT_TESTS += tests/unit/test_mesh_joint
-tests_unit_test_mesh_joint_CPPFLAGS = $(src_mesh_libmesh_a_CPPFLAGS)
-tests_unit_test_mesh_joint_LDADD = $(tests_sim_test_mesh_LDADD)
 tests_sim_test_sim_SOURCES = tests/sim/test_sim.c $(SIMULATOR)
 tests_sim_test_sim_LDADD = $(tests_sim_test_mesh_LDADD)
 
@@ -654,7 +651,6 @@ EXTRA_DIST += \
 	tests/model/undo.pml \
 	tests/model/transfer.pml \
 	tests/model/run-spin \
-	tests/process/applications/bullmq_steps.js \
 	tests/process/applications/celery_app.py \
 	tests/process/applications/counter.go \
 	tests/process/applications/history.py \
@@ -791,12 +787,9 @@ EXTRA_DIST += \
 	tests/process/test_failover.py \
 	tests/process/test_strong_voters.py \
 	tests/process/test_health.py \
-	tests/process/test_history.py \
+	tests/process/test_diverged.py \
 	tests/process/test_huge_pages.py \
-	tests/process/test_two_failures.py \
-	tests/process/test_withdrawal.py \
-	tests/process/test_history_bullmq.py \
-	tests/process/test_history_replicas.py \
+	tests/process/test_torn.py \
 	tests/process/test_health_cluster.py \
 	tests/process/test_maelstrom.py \
 	tests/process/test_pubsub.py \
@@ -986,7 +979,6 @@ EXTRA_DIST += \
 	tests/support/wal.py \
 	tests/support/wall_clock.py \
 	tests/support/wires.py \
-	tests/support/withdrawals.py \
 	tests/systemd/agent \
 	tests/systemd/conftest.py \
 	tests/systemd/test_package.py \

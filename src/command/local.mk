@@ -15,7 +15,6 @@ src_command_libcommand_a_SOURCES = \
 	src/command/exec/delegation.c \
 	src/command/exec/exec.c \
 	src/command/exec/handlers.c \
-	src/command/exec/intents.c \
 	src/command/exec/overtaken.c \
 	src/command/exec/redo.c \
 	src/command/exec/remote.c \

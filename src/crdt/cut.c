@@ -5,11 +5,8 @@
 #include "bulkhead/crdt/round.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/gate.h"
-#include "cell/conflicts.h"
 #include "copy/receiver.h"
 #include "copy/replacement.h"
-#include "history/ruling.h"
-#include "joint.h"
 #include "library_set.h"
 #include "merge/record.h"
 #include "merge/transact.h"
@@ -80,33 +77,22 @@ static enum refusal merge_item(struct replica *r, unsigned type, struct slice it
 					: library_set_replace(r, item);
 }
 
-/* Strays refuse a state until they are saved (history/ruling.c). The later states are still tried,
- * or each partition with a stray would cost a round, and a new fetch of all states. */
 static enum refusal merge_items(struct replica *r, struct cut_round *round)
 {
-	uint64_t stray_bytes = 0;
 	for (struct wire in = wire_of(round->items); in.left > 0;) {
 		const unsigned type = wire_u8(&in);
 		const struct slice item = wire_bytes(&in);
-		const unsigned partition = type == WORKER_LIBRARIES ? r->first : item.ptr[0];
 		if (type == WORKER_PUBLISH)
 			continue;
 		if (round->progress != NULL)
 			round->progress(r->config.host->context);
-		if (stray_bytes == 0) {
-			round->type = type == WORKER_DELTAS ? WORKER_DELTAS : WORKER_STATE_PUT;
-			round->partition = partition;
-		}
+		round->type = type == WORKER_DELTAS ? WORKER_DELTAS : WORKER_STATE_PUT;
+		round->partition = type == WORKER_LIBRARIES ? r->first : item.ptr[0];
 		const enum refusal refusal = merge_item(r, type, item);
-		if (refusal == REFUSAL_NONE)
-			continue;
-		const uint64_t found =
-			refusal == REFUSAL_GAP ? ruling_unreported_bytes(r, partition) : 0;
-		stray_bytes += found;
-		if (found == 0 || !ruling_has_room_for_strays(r, stray_bytes))
-			return stray_bytes > 0 ? REFUSAL_GAP : refusal;
+		if (refusal != REFUSAL_NONE)
+			return refusal;
 	}
-	return stray_bytes > 0 ? REFUSAL_GAP : REFUSAL_NONE;
+	return REFUSAL_NONE;
 }
 
 static enum refusal merge_and_log(struct replica *r, void *arg)
@@ -146,56 +132,6 @@ enum refusal cut_apply(struct replica *r, struct cut_round *round)
 	page->gate.recoveries = page->gate.recoveries + 1;
 	log_without_items(r, round);
 	return refusal;
-}
-
-/* A copy takes up the latest writes in transactions of its own, since no rollback can undo that. */
-static enum refusal complete_copies(struct replica *r, struct cut_round *round)
-{
-	enum refusal refusal = REFUSAL_NONE;
-	for (struct wire in = wire_of(round->items); in.left > 0 && refusal == REFUSAL_NONE;) {
-		round->type = wire_u8(&in);
-		round->partition = wire_bytes(&in).ptr[0];
-		refusal = receiver_complete(r, round->partition);
-	}
-	return refusal;
-}
-
-static enum refusal prepare(struct replica *r, void *arg)
-{
-	const enum refusal refusal = merge_and_log(r, arg);
-	r->sh->tx.fixed_stamp = 0;
-	if (refusal == REFUSAL_NONE)
-		tx_prepare(r->sh);
-	return refusal;
-}
-
-bool cut_apply_jointly(struct replica *r, struct cut_round *round, enum refusal *ret_refusal)
-{
-	struct shard *sh = r->sh;
-	if (sh->page->round.logged == sh->page->round.staged)
-		return true;
-	const bool may_vote = joint_awaits_vote(sh->page);
-	*ret_refusal = may_vote ? complete_copies(r, round) : REFUSAL_NONE;
-	tx_begin(sh);
-	r->merged_bytes = 0;
-	if (may_vote && *ret_refusal == REFUSAL_NONE)
-		*ret_refusal = replica_transact(r, prepare, round);
-	const bool commits =
-		joint_vote(sh, r->config.host, may_vote && *ret_refusal == REFUSAL_NONE);
-	if (commits) {
-		tx_commit(sh);
-		FAULT_POINT("joint.ended");
-	} else {
-		tx_rollback(sh);
-	}
-	conflicts_publish(r, commits);
-	if (!commits)
-		log_without_items(r, round);
-	for (struct wire in = wire_of(round->items); in.left > 0 && commits;) {
-		(void)wire_u8(&in);
-		ruling_cancel(r, wire_bytes(&in).ptr[0]);
-	}
-	return commits;
 }
 
 bool cut_became_durable(struct replica *r)

@@ -24,9 +24,6 @@ struct cut_round {
 /* Merges the staged round's items, except messages, and logs its cut. Returns why they are not
  * merged; the round is then logged without them. Does nothing if a predecessor has logged it. */
 enum refusal cut_apply(struct replica *r, struct cut_round *round);
-/* The same for a joint round, whose items are states. Returns true if all shards merge theirs.
- * Sets *ret_refusal if this one cannot. */
-bool cut_apply_jointly(struct replica *r, struct cut_round *round, enum refusal *ret_refusal);
 
 /* Returns true if more of the WAL has become durable while the last reported cut was not. */
 bool cut_became_durable(struct replica *r);

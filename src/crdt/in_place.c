@@ -9,14 +9,12 @@
 
 #include "bulkhead/crdt/backlog.h"
 #include "bulkhead/store/gate.h"
-#include "bulkhead/store/memory.h"
 #include "copy/receiver.h"
 #include "copy/source.h"
 #include "diff/apply.h"
 #include "diff/compare.h"
 #include "diff/unfinished.h"
-#include "history/ruling.h"
-#include "history/touched.h"
+#include "merge/drop.h"
 #include "merge/merge.h"
 #include "merge/transact.h"
 #include "object/dirty.h"
@@ -38,7 +36,6 @@ void in_place_reset(struct replica *r)
 	gate_set(r->sh->page, GATE_HOLDING, false);
 	buf_free(&r->spooled);
 	buf_free(&r->restarts);
-	buf_free(&r->forwarded);
 }
 
 /* Returns why the merge could not be completed. There is no way back once it has begun. */
@@ -47,10 +44,8 @@ static enum refusal check(struct replica *r, const struct request *q, const stru
 	struct vector joined;
 	if (c == NULL)
 		return REFUSAL_GAP;
-	if (c->is_base) {
-		touched_lose_track(r, q->partition);
+	if (c->is_base)
 		return q->pressure != REFUSAL_MEMORY ? q->pressure : REFUSAL_NONE;
-	}
 	const int64_t growth = compare_growth(r, c);
 	if (q->pressure != REFUSAL_NONE && (q->pressure != REFUSAL_MEMORY || growth >= 0))
 		return q->pressure;
@@ -60,15 +55,9 @@ static enum refusal check(struct replica *r, const struct request *q, const stru
 	if (!vector_join(&joined, &c->theirs) || joined.count == VECTOR_SPANS_MAX)
 		return REFUSAL_EPOCHS;
 	/* FINISH adds the goal, so the diff must replace one whose file was lost. */
-	if (q->has_mark && !vector_includes(&joined, &q->mark.goal))
+	if (q->has_mark && !c->replaces && !vector_includes(&joined, &q->mark.goal))
 		return REFUSAL_GAP;
-	const enum refusal refusal = merge_check_vector(r, q->partition, &c->theirs);
-	if (refusal != REFUSAL_NONE)
-		return refusal;
-	if (!c->withdraws)
-		return ruling_check_in_place(r, q->partition, &c->theirs);
-	touched_lose_track(r, q->partition);
-	return REFUSAL_NONE;
+	return merge_check_vector(r, q->partition, &c->theirs);
 }
 
 static enum refusal put_mark(struct replica *r, void *arg)
@@ -77,24 +66,6 @@ static enum refusal put_mark(struct replica *r, void *arg)
 	r->sh->tx.fixed_stamp = tx_stamp(r->sh);
 	unfinished_write(r, q->partition, &q->mark);
 	return REFUSAL_NONE;
-}
-
-/* After an earlier mark, the replicas lack changes that the diff leaves out. */
-static bool may_forward(const struct replica *r, const struct request *q,
-			const struct comparison *c)
-{
-	return !q->has_mark && !c->is_whole && forward_is_due(r, q->partition, &c->theirs) &&
-	       c->spooled_cost <= FORWARD_PIECES * r->config.piece_bytes;
-}
-
-static void keep_for_replicas(struct replica *r, struct slice bytes)
-{
-	if (memory_allows_heap(r->sh, MERGE_COPIES * (r->forwarded.len + bytes.len))) {
-		buf_append(&r->forwarded, bytes.ptr, bytes.len);
-		return;
-	}
-	buf_free(&r->forwarded);
-	r->forwarded_id = 0;
 }
 
 static enum refusal begin(struct replica *r, struct request *q)
@@ -108,10 +79,10 @@ static enum refusal begin(struct replica *r, struct request *q)
 		return REFUSAL_NONE;
 	}
 	if (refusal == REFUSAL_NONE) {
+		drop_revoke(r, q->partition);
 		q->mark.id = q->id;
-		r->forwarded_id = may_forward(r, q, c) ? q->id : 0;
 		vector_copy(&q->mark.goal, &c->theirs);
-		if (c->is_base) /* a replay would pass the undone writes on */
+		if (c->replaces) /* a replay would pass the dropped writes on */
 			backlog_reset(r->sh, r->config.backlog_bytes);
 		audit_cancel(r, q->partition);
 		source_cancel(r, q->partition);
@@ -146,8 +117,6 @@ static enum refusal merge(struct replica *r, struct request *q)
 		r->spooled.len -= q->bytes.len; /* they come again */
 	else if (q->unmerged.left < r->spooled.len)
 		buf_consume(&r->spooled, r->spooled.len - q->unmerged.left);
-	if (refusal == REFUSAL_NONE && q->step == SPOOL_STEP_MERGE && r->forwarded_id == q->id)
-		keep_for_replicas(r, q->bytes);
 	return refusal;
 }
 
@@ -159,13 +128,8 @@ static enum refusal add_goal(struct replica *r, void *arg)
 
 static enum refusal finish(struct replica *r, struct request *q)
 {
-	const bool is_kept = q->step == SPOOL_STEP_FINISH && r->forwarded_id == q->id;
-	const struct forward forward = { is_kept ? FORWARD_DIFF : FORWARD_NOTHING,
-					 slice_of_buf(&r->forwarded), slice_of_buf(&r->restarts) };
-	struct state_merge last = { q->partition, &q->mark.goal, add_goal, q, forward };
 	round_note_drop(r); /* the new writes may depend on others that have not arrived */
-	const enum refusal refusal = replica_transact(r, forward_run, &last);
-	r->forwarded_id = 0;
+	const enum refusal refusal = replica_transact(r, add_goal, q);
 	unfinished_refresh(r);
 	in_place_reset(r);
 	return refusal;

@@ -19,23 +19,11 @@ src_crdt_libcrdt_a_SOURCES = \
 	src/crdt/diff/answer.c \
 	src/crdt/diff/apply.c \
 	src/crdt/diff/compare.c \
-	src/crdt/diff/doubt.c \
-	src/crdt/diff/repeat.c \
 	src/crdt/diff/unfinished.c \
 	src/crdt/diff/unit.c \
 	src/crdt/diff/whole.c \
 	src/crdt/diff/written.c \
-	src/crdt/history/commands.c \
-	src/crdt/history/forward.c \
-	src/crdt/history/marks.c \
-	src/crdt/history/revert.c \
-	src/crdt/history/ruling.c \
-	src/crdt/history/steps.c \
-	src/crdt/history/term.c \
-	src/crdt/history/touched.c \
-	src/crdt/history/unsent.c \
 	src/crdt/in_place.c \
-	src/crdt/joint.c \
 	src/crdt/libraries.c \
 	src/crdt/library_set.c \
 	src/crdt/library_table.c \
@@ -44,6 +32,7 @@ src_crdt_libcrdt_a_SOURCES = \
 	src/crdt/merge/ahead.c \
 	src/crdt/merge/assembly.c \
 	src/crdt/merge/digest_key.c \
+	src/crdt/merge/drop.c \
 	src/crdt/merge/merge.c \
 	src/crdt/merge/prune_ops.c \
 	src/crdt/merge/record.c \
@@ -66,6 +55,7 @@ src_crdt_libcrdt_a_SOURCES = \
 	src/crdt/object/size.c \
 	src/crdt/object/stamps.c \
 	src/crdt/object/subscribers.c \
+	src/crdt/object/term.c \
 	src/crdt/object/walk.c \
 	src/crdt/partition.c \
 	src/crdt/relocate.c \

@@ -9,11 +9,11 @@
  */
 #include <sys/param.h>
 
+#include "bulkhead/crdt/term.h"
 #include "bulkhead/store/gate.h"
 #include "copy/receiver.h"
 #include "copy/source.h"
 #include "diff/compare.h"
-#include "history/touched.h"
 #include "libraries.h"
 #include "merge/record.h"
 #include "merge/transact.h"
@@ -60,7 +60,7 @@ static uint64_t merge_from(const struct replica *r, unsigned partition)
 	uint64_t known_ms = 0;
 	unsigned count = 0;
 	for (uint64_t i = v->count; i-- > 0;) {
-		if (stamp_node(v->span[i].last) == r->config.node_id &&
+		if (span_node(&v->span[i]) == r->config.node_id &&
 		    v->span[i].epoch_start_ms < epoch_start_ms) {
 			oldest = &v->span[i];
 			known_ms = oldest->epoch_start_ms >= r->incarnation ? oldest->first_ms
@@ -186,7 +186,6 @@ bool replica_maintain(struct replica *r)
 	source_maintain(r);
 	receiver_maintain(r);
 	compare_maintain(r);
-	touched_maintain(r);
 	has_more |= fold_metadata(r);
 	if (r->trial.is_open)
 		return has_more; /* a sweep takes a stamp, which would end the trial */

@@ -6,8 +6,8 @@
  */
 #include "partition.h"
 
+#include "bulkhead/crdt/term.h"
 #include "bulkhead/store/replicated.h"
-#include "history/touched.h"
 #include "merge/record.h"
 #include "merge/transact.h"
 #include "object/stamps.h"
@@ -40,11 +40,10 @@ static enum refusal mark_term(struct replica *r, void *arg)
 
 void replica_mark_term(struct replica *r, unsigned partition, uint64_t term)
 {
-	const uint64_t before = vector_term(replicated_vector(r->sh, partition));
-	if (term > before && replicated_vector(r->sh, partition)->count < VECTOR_SPANS_MAX - 1 &&
-	    replica_transact(r, mark_term, &(struct marking){ partition, term_span(term) }) ==
-		    REFUSAL_NONE)
-		touched_begin(r, partition, before, term);
+	const struct vector *v = replicated_vector(r->sh, partition);
+	if (term > vector_term(v) && v->count < VECTOR_SPANS_MAX - 1)
+		(void)replica_transact(r, mark_term,
+				       &(struct marking){ partition, term_span(term) });
 }
 
 static enum refusal drop(struct replica *r, void *arg)
@@ -54,7 +53,6 @@ static enum refusal drop(struct replica *r, void *arg)
 	if (!FAULT_BREAKS("replica.drop_epoch"))
 		record_end_epoch(r, partition);
 	mut_partition_drop(r->sh, partition);
-	touched_lose_track(r, partition);
 	r->is_reported[partition] = false;
 	return REFUSAL_NONE;
 }

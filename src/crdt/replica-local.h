@@ -71,9 +71,6 @@ struct replica {
 	struct tx_log log;
 	struct shard *sh;
 	const struct object_type *const *types; /* object_types, for the layers below them */
-	/* Likewise, of diff/repeat.h. */
-	enum refusal (*repeat_merge)(struct replica *r, const struct delta *d,
-				     const struct vector *ours);
 	struct replica_config config;
 	unsigned first, end; /* the shard's partitions */
 	/* An epoch that may still begin again; object/stamps.c */
@@ -86,8 +83,7 @@ struct replica {
 	/* recording */
 	struct prior prior;
 	size_t op_begin;
-	uint64_t marked_changes; /* log.changes at the last marks_put_request() */
-	uint64_t omitted_tx;     /* tx.begun_id of the last one whose operations are incomplete */
+	uint64_t omitted_tx; /* tx.begun_id of the last one whose operations are incomplete */
 	/* replica_buffer() */
 	struct buf **buffers;
 	unsigned buffers_used, buffers_count;
@@ -119,19 +115,14 @@ struct replica {
 	uint64_t staged_bytes[BH_PARTITIONS]; /* by which each copy has made the data grow */
 	uint64_t copy_source;                 /* of the last WORKER_COPY_SOURCE */
 	bool has_leftovers; /* a partition without a receiver may have staged data */
+	struct drop_permit *permits[BH_PARTITIONS]; /* merge/drop.h */
 	struct comparison *comparisons[BH_PARTITIONS];
 	bool is_unfinished[BH_PARTITIONS], has_reported_unfinished; /* diff/unfinished.h */
 	struct buf spooled;                                         /* not yet merged */
 	struct buf restarts;                                        /* of that diff: diff_merge() */
-	struct buf forwarded;                                       /* what is merged of it, */
-	uint64_t forwarded_id;                                      /* if it has this id */
 	struct {
 		uint64_t position, next;
 	} recent[RECENT_DEPTHS]; /* object/recent.c */
-	/* after a failover; NULL: none */
-	struct touched *touched;
-	struct ruling *rulings[BH_PARTITIONS];
-	struct buf *list_removal; /* gets the values that a merge removes, before the effect */
 	/* background work */
 	struct conversion conversion;
 	struct walk sharing, sweeps[TYPE__COUNT], patch_sweep;

@@ -10,13 +10,11 @@
 #include "copy/source.h"
 #include "cut.h"
 #include "diff/compare.h"
-#include "diff/repeat.h"
 #include "diff/unfinished.h"
-#include "history/ruling.h"
-#include "history/touched.h"
 #include "in_place.h"
 #include "merge/accesses.h"
 #include "merge/assembly.h"
+#include "merge/drop.h"
 #include "merge/record.h"
 #include "object/dirty.h"
 #include "object/retention.h"
@@ -44,7 +42,6 @@ struct replica *replica_create(struct shard *sh, const struct replica_config *co
 	struct replica *r = mem_calloc(1, sizeof(*r));
 	r->sh = sh;
 	r->types = object_types;
-	r->repeat_merge = repeat_merge;
 	r->config = *config;
 	r->config.piece_bytes = config->piece_bytes != 0 ? config->piece_bytes : PIECE_BYTES;
 	r->config.copy_keep_ms = config->copy_keep_ms != 0 ? config->copy_keep_ms : COPY_KEEP_MS;
@@ -77,9 +74,8 @@ void replica_destroy(struct replica *r)
 		source_cancel(r, p);
 		receiver_cancel(r, p);
 		compare_cancel(r, p);
+		drop_revoke(r, p);
 	}
-	ruling_cancel_all(r);
-	touched_free(r);
 	record_detach(r);
 	assembly_free(r);
 	subscribers_reset(r);
@@ -96,7 +92,6 @@ void replica_destroy(struct replica *r)
 	buf_free(&r->conflicts);
 	buf_free(&r->spooled);
 	buf_free(&r->restarts);
-	buf_free(&r->forwarded);
 	buf_free(&r->conversion.large);
 	audit_cancel_all(r);
 	mem_free(r);

@@ -12,7 +12,6 @@
 #include "bulkhead/store/gate.h"
 #include "copy/receiver.h"
 #include "cut.h"
-#include "joint.h"
 #include "library_set.h"
 #include "merge/ahead.h"
 #include "merge/assembly.h"
@@ -176,18 +175,11 @@ static uint64_t copy_items(struct replica *r, struct slice items)
 	return (uint64_t)(to - staging_area(r)) + in.left;
 }
 
-static void put_declined(uint64_t number, struct buf *out)
-{
-	const size_t begin = worker_message_begin(out, WORKER_ROUND_DECLINED);
-	wire_put_u64(out, number);
-	wire_end_section(out, begin);
-}
-
 void round_stage(struct replica *r, struct wire *in, enum refusal pressure, struct buf *out)
 {
 	struct round_words *words = &r->sh->page->round;
 	uint64_t number = wire_u64(in), verifies = wire_u64(in);
-	const unsigned flags = wire_u8(in);
+	const bool closes = wire_u8(in) != 0;
 	const struct cut_id cut = wire_cut_id(in);
 	const uint64_t leads = wire_u64(in);
 	const struct slice items = { in->at, in->left };
@@ -195,20 +187,20 @@ void round_stage(struct replica *r, struct wire *in, enum refusal pressure, stru
 				      items.len <= SHARDPAGE_STAGING_BYTES))
 		return;
 	if (!vote(r, in, pressure, out)) {
-		put_declined(number, out);
+		const size_t begin = worker_message_begin(out, WORKER_ROUND_DECLINED);
+		wire_put_u64(out, number);
+		wire_end_section(out, begin);
 		return;
 	}
 	/* A round that this one replaces is never decided. */
 	words->bytes = copy_items(r, items);
 	words->published = 0;
 	words->verifies = verifies;
-	words->closes = flags & ROUND_CLOSES;
+	words->closes = closes;
 	words->cut = cut;
 	words->leads = leads;
-	if (((flags & ROUND_IS_JOINT) || !r->config.has_gate) && !FAULT_BREAKS("whole.log"))
+	if (!r->config.has_gate && !FAULT_BREAKS("whole.log"))
 		words->loggable = number;
-	if (flags & ROUND_IS_JOINT)
-		words->joint = number;
 	r->is_cut_due = true;
 	store(&words->staged, number);
 	publish_bound(r);
@@ -296,34 +288,16 @@ static void apply_parts(struct replica *r, bool is_done[BH_PARTITIONS], struct b
 		serve_put_refusal(r, round.type, round.partition, refusal, out);
 }
 
-static void apply_joint(struct replica *r, struct buf *out, void (*progress)(void *context))
-{
-	struct shardpage *page = r->sh->page;
-	struct cut_round round = { .items = { staging_area(r), page->round.bytes },
-				   .shards = find_participants(r),
-				   .progress = progress };
-	enum refusal refusal = REFUSAL_NONE;
-	(void)round_check(r, &round.key);
-	if (cut_apply_jointly(r, &round, &refusal) || !r->is_cut_due)
-		return;
-	serve_put_refusal(r, round.type, round.partition, refusal, out);
-	put_declined(load(&page->round.staged), out);
-}
-
 void round_apply(struct replica *r, struct buf *out, void (*progress)(void *context))
 {
 	struct shardpage *page = r->sh->page;
 	struct round_words *words = &page->round;
 	bool is_done[BH_PARTITIONS] = { 0 };
-	const bool is_joint = joint_is_staged(page);
-	if (is_joint)
-		apply_joint(r, out, progress);
-	else if (r->config.is_strong)
+	if (r->config.is_strong)
 		apply_cut(r, out, progress);
 	else
 		apply_parts(r, is_done, out, progress);
-	if (!is_joint)
-		merge_items(r, is_done, out, progress);
+	merge_items(r, is_done, out, progress);
 	page->leads = words->leads;
 	gate_set(page, GATE_ROUND, words->closes);
 	if (words->verifies > load(&page->gate.verified))

@@ -8,7 +8,7 @@
 #include "bulkhead/base/spill.h"
 #include "bulkhead/crdt/backlog.h"
 #include "bulkhead/crdt/diff.h"
-#include "bulkhead/crdt/history.h"
+#include "bulkhead/crdt/term.h"
 #include "bulkhead/store/post_client.h"
 #include "audit/audit.h"
 #include "copy/receiver.h"
@@ -18,8 +18,6 @@
 #include "diff/answer.h"
 #include "diff/compare.h"
 #include "diff/unfinished.h"
-#include "history/ruling.h"
-#include "history/unsent.h"
 #include "in_place.h"
 #include "libraries.h"
 #include "merge/accesses.h"
@@ -48,7 +46,6 @@ void replica_connect(struct replica *r)
 	accesses_reset(r);
 	audit_cancel_all(r);
 	in_place_reset(r);
-	ruling_cancel_all(r);
 }
 
 void serve_put_refusal(const struct replica *r, enum worker_message request, unsigned partition,
@@ -173,14 +170,8 @@ static bool serve_copy(struct replica *r, unsigned type, struct wire *in, enum r
 		answer_serve(r, in, out);
 	else if (type == WORKER_DIFF_BEGIN || type == WORKER_DIFF_STEP)
 		compare_serve(r, type, in, out);
-	else if (type == WORKER_DIFF_SAVE)
-		source_serve_save(r, in, out);
 	else if (type == WORKER_SPOOL)
 		in_place_serve(r, in, pressure, out);
-	else if (type == WORKER_UNSENT_GET)
-		unsent_serve(r, in, out);
-	else if (type == WORKER_JUDGE)
-		ruling_serve(r, in, out);
 	else
 		return false;
 	return true;
@@ -294,6 +285,7 @@ bool replica_serve(struct replica *r, struct slice message, enum refusal pressur
 		round_stage(r, &in, pressure, out);
 		break;
 	case WORKER_COMMITTED:
+	case WORKER_CLOSE_WAL: /* for the host */
 		break;
 	case WORKER_CLAIM:
 		serve_claim(r, &in);

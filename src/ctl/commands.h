@@ -48,6 +48,11 @@ int shadow_run(const struct control_place *place, int argc, char **argv);
 /* argv[0] is "top". Returns the exit code. */
 int top_run(const struct control_place *place, int argc, char **argv);
 
+/* ---- unsent/unsent.c: `bulkheadctl unsent`: the writes that a failover has set aside. ---- */
+
+/* argv[0] is "unsent". Returns the exit code. */
+int unsent_run(const struct control_place *place, int argc, char **argv);
+
 /* ---- usage.c: Usage errors of bulkheadctl and its subcommands. ---- */
 
 /* Names the running command and its usage text. Both must outlive their use. */

@@ -54,8 +54,11 @@ src_ctl_libctl_a_SOURCES = \
 	src/ctl/shadow/wire.c \
 	src/ctl/top.c \
 	src/ctl/top_frame.c \
-	src/ctl/verify.c \
-	src/ctl/usage.c
+	src/ctl/unsent/file.c \
+	src/ctl/unsent/replay.c \
+	src/ctl/unsent/unsent.c \
+	src/ctl/usage.c \
+	src/ctl/verify.c
 src_ctl_libctl_a_CPPFLAGS = $(CTL_CPPFLAGS) -DPKGLIBEXECDIR='"$(pkglibexecdir)"'
 
 bin_PROGRAMS += src/bulkheadctl

@@ -63,6 +63,7 @@ static const char usage[] =
 	"                               restart one member at a time, the primary last\n"
 	"  cluster recover --dry-run | --accept-data-loss\n"
 	"                               go on after losing the majority in strong mode\n"
+	"  unsent list|replay|discard   handle writes lost in a failover; see unsent --help\n"
 	"  restart worker N [--now]     restart one shard's worker; requests wait meanwhile\n"
 	"  restart proxy N [--now]      restart one proxy; plain connections stay open\n"
 	"  restart gossip [--now]       restart replication; clients are not affected\n"
@@ -98,7 +99,8 @@ static const char usage[] =
 	"  --socket PATH  the server's control socket; default: $" SOCKET_ENVIRONMENT "\n"
 	"  --dir DIR      the server's data directory, which holds the control socket; default:\n"
 	"                 the current directory if it is one, else " SERVICE_STATE_DIR "\n"
-	"  --user NAME    ACL user for import, export, checkpoint; default: $" USER_ENVIRONMENT "\n"
+	"  --user NAME    ACL user for import, export and the like; default: $" USER_ENVIRONMENT
+	"\n"
 	"  --help         print this text and exit\n"
 	"  --version      print the version and exit\n";
 
@@ -213,6 +215,7 @@ static const struct local_command {
 	{ .name = "restore", .run = run_restore, .has_help = true },
 	{ .name = "shadow", .run = shadow_run, .has_help = true },
 	{ .name = "top", .run = top_run, .has_help = true },
+	{ .name = "unsent", .run = unsent_run, .has_help = true },
 	{ .name = "verify-backup", .run = verify_run, .has_help = true },
 	{ .name = "version", .run = run_version },
 };

@@ -30,9 +30,6 @@ void effect_prune(struct shard *sh, struct buf *effects, size_t from)
 		struct prune_record r = prune_record_of(&e);
 		r.begin = at;
 		r.end = at += len;
-		/* Each request of a group keeps its effects: it may be saved as unsent. */
-		if (effect_is_mark(&e) && e.key_len == DERIVED_SUFFIX_BYTES)
-			prune_barrier(&p);
 		if (e.key != NULL)
 			prune_add(&p, &r);
 		else if (e.kind != EFFECT_FLUSH)

@@ -180,7 +180,6 @@ static void create_mesh(struct gossip *g)
 	g->mesh = mesh_create(&config, &options, g->now);
 	mesh_open_definitions(g->mesh, g->settings.replicate_users);
 	file_attach(g->mesh);
-	mesh_unsent_attach(g->mesh);
 	host_start(g);
 }
 

@@ -45,6 +45,21 @@ void archiver_renew(const struct node *node);
 /* Returns true while it needs the old files. Ends the upload if that has taken a minute. */
 bool archiver_is_renewing(void);
 
+/* ---- cluster/unsent_links.c ---- */
+
+/* A request of mesh/unsent.h, as a copy for a disk thread. */
+struct unsent_links {
+	int dir_fd; /* the server's */
+	uint32_t shards;
+	uint64_t durable_lsn[BH_SHARDS_MAX];
+	struct buf request;
+	char name[LOG_NAME_BYTES]; /* of the new directory; stays empty if none was needed */
+};
+
+/* Durably makes a directory of ipc/unsent.h, unless the writes have been saved before. Returns 0 or
+ * a negative errno. On the queue DISK_DATA, where the WAL's files are removed too. */
+int unsent_links_make(struct unsent_links *links);
+
 /* ---- exports.c ---- */
 
 /* Starts an exporter on `files`, from snapshot_files_pack(); none may be running. It writes to the

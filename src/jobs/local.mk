@@ -11,6 +11,7 @@ src_supervisor_libsupervisor_a_SOURCES += \
 	src/jobs/cluster/rollback_file.c \
 	src/jobs/cluster/sole_primary.c \
 	src/jobs/cluster/unsent_files.c \
+	src/jobs/cluster/unsent_links.c \
 	src/jobs/escrow.c \
 	src/jobs/exports.c \
 	src/jobs/follower.c \

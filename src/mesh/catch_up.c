@@ -35,6 +35,7 @@
 #include "placement/ownership.h"
 #include "state/lookup.h"
 #include "sync/definitions.h"
+#include "sync/diverged/divergence.h"
 #include "sync/libraries.h"
 #include "sync/management.h"
 #include "sync/spool.h"
@@ -322,8 +323,10 @@ static bool is_moving(const struct mesh *m, unsigned p)
 {
 	const struct mesh_partition *part = &m->partition[p];
 	bool is_merging = part->channel->is_polling && !stored_includes(&part->applied, &part->fed);
+	const bool is_saving =
+		divergence_has(&m->divergence, p) && m->divergence.save.stage != SAVE_IDLE;
 	return !partset_has(&m->paused, p) &&
-	       (partset_has(&m->repairing, p) || is_merging || spool_is_merging(m, p));
+	       (partset_has(&m->repairing, p) || is_saving || is_merging || spool_is_merging(m, p));
 }
 
 static void note_progress(struct mesh *m)
@@ -340,15 +343,6 @@ static void note_progress(struct mesh *m)
 		if (is_moving(m, p))
 			c->progress_us = m->now.mono_us;
 	}
-}
-
-/* A former primary gets nothing before its successor has fetched its unsent writes. */
-void catch_up_note_dump(struct mesh *m, const struct dump *dump)
-{
-	if (dump->link != NULL && m->catch_up.state == MESH_SYNCING &&
-	    vector_is_late(stored_get(&m->partition[dump->partition].applied),
-			   stored_get(&dump->link->report.latest[dump->partition])))
-		m->catch_up.progress_us = m->now.mono_us;
 }
 
 static const char *obstacle(const struct mesh *m)

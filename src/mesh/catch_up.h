@@ -17,11 +17,9 @@ void catch_up_note_strong_seed(struct mesh *m);
 bool catch_up_awaits_cluster(const struct mesh *m);
 /* A worker may have fewer writes than it has reported. `cause` completes "shard 0 of node 1". */
 void catch_up_after_loss(struct mesh *m, unsigned shard, const char *cause);
-/* Ahead of ownership_tick(), which acts on the result. */
-/* A worker has made a state, a piece or a diff for a peer. */
-void catch_up_note_dump(struct mesh *m, const struct dump *dump);
 /* Takes the clock in a HELLO, also if that is refused. */
 void catch_up_note_clock(struct mesh *m, const struct mesh_stream *s, uint64_t wall_ms);
+/* Ahead of ownership_tick(), which acts on the result. */
 void catch_up_tick(struct mesh *m);
 
 #endif

@@ -206,7 +206,7 @@ static uint64_t latest_write_ms(const struct mesh *m, unsigned node_id)
 	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
 		const struct vector *v = stored_get(&m->partition[p].applied);
 		for (uint64_t i = 0; i < v->count; i++) {
-			if (stamp_node(v->span[i].last) == node_id)
+			if (span_node(&v->span[i]) == node_id)
 				latest = max_u64(latest, tx_stamp_ms(v->span[i].last));
 		}
 	}

@@ -76,16 +76,11 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/sync/culprits.c \
 	src/mesh/sync/definition_acks.c \
 	src/mesh/sync/definitions.c \
+	src/mesh/sync/diverged/divergence.c \
+	src/mesh/sync/diverged/flushes.c \
+	src/mesh/sync/diverged/save.c \
+	src/mesh/sync/diverged/terms.c \
 	src/mesh/sync/inbox.c \
-	src/mesh/sync/late/answer.c \
-	src/mesh/sync/late/case.c \
-	src/mesh/sync/late/displaced.c \
-	src/mesh/sync/late/fetch.c \
-	src/mesh/sync/late/flushes.c \
-	src/mesh/sync/late/keeper.c \
-	src/mesh/sync/late/terms.c \
-	src/mesh/sync/late/transactions.c \
-	src/mesh/sync/late/withdraw.c \
 	src/mesh/sync/libraries.c \
 	src/mesh/sync/management.c \
 	src/mesh/sync/messages.c \

@@ -39,11 +39,10 @@
 #include "sync/culprits.h"
 #include "sync/definition_acks.h"
 #include "sync/definitions.h"
+#include "sync/diverged/divergence.h"
+#include "sync/diverged/save.h"
+#include "sync/diverged/terms.h"
 #include "sync/inbox.h"
-#include "sync/late/answer.h"
-#include "sync/late/case.h"
-#include "sync/late/keeper.h"
-#include "sync/late/withdraw.h"
 #include "sync/libraries.h"
 #include "sync/messages.h"
 #include "sync/push.h"
@@ -127,12 +126,12 @@ void mesh_destroy(struct mesh *m)
 		stored_free(&m->partition[p].applied);
 		stored_free(&m->partition[p].fed);
 		stored_free(&m->release[p].vector);
-		stored_free(&m->late.dropped[p]);
 		stored_free(&m->partition[p].repair.goal);
 		stored_free(&m->partition[p].repair.refused);
 		buf_free(&m->partition[p].repair.reference);
 	}
 	audit_free(m);
+	save_end(&m->divergence.save);
 	spool_free(&m->spool);
 	undo_free(&m->undo);
 	definitions_free(m);
@@ -282,6 +281,7 @@ static void write_links(struct mesh *m, bool is_tick)
 static void tick(struct mesh *m)
 {
 	definitions_tick(m);
+	terms_tick(m);
 	members_tick(m, link_destroy);
 	rule_change_tick(m);
 	catch_up_tick(m);
@@ -330,11 +330,9 @@ uint64_t mesh_step(struct mesh *m, struct mesh_time now)
 		catch_up_after_loss(m, m->undo.shard, "has rolled back");
 	consensus_step(m, is_tick);
 	primary_step(m, is_tick);
-	late_step(m, is_tick);
-	keeper_step(m, is_tick);
-	if (withdraw_has_ended(m))
-		catch_up_after_loss(m, m->late.withdrawn_shard, "has withdrawn its unsent writes");
-	answer_step(m);
+	if (is_tick && divergence_tick(m))
+		catch_up_after_loss(m, m->divergence.replaced_shard,
+				    "has taken the primary's copy");
 	write_links(m, is_tick);
 	rule_change_step(m);
 	causal_step(m);

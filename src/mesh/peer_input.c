@@ -32,10 +32,6 @@
 #include "sync/definition_acks.h"
 #include "sync/definitions.h"
 #include "sync/inbox.h"
-#include "sync/late/answer.h"
-#include "sync/late/case.h"
-#include "sync/late/keeper.h"
-#include "sync/late/withdraw.h"
 #include "sync/management.h"
 #include "sync/messages.h"
 #include "sync/push.h"
@@ -137,35 +133,6 @@ static void on_placement_message(struct mesh *m, struct peer_link *l, unsigned t
 	}
 }
 
-static void on_unsent_message(struct mesh *m, struct peer_link *l, unsigned type, struct wire *in)
-{
-	switch (type) {
-	case PEER_UNSENT_ASK:
-		answer_on_ask(m, l, in);
-		break;
-	case PEER_UNSENT:
-		late_on_unsent(m, l, in);
-		break;
-	case PEER_UNSENT_SAVED:
-		withdraw_on_saved(m, l, in);
-		break;
-	case PEER_UNSENT_RECALL:
-		keeper_on_recall(m, l, in);
-		break;
-	case PEER_UNSENT_TAGS:
-		late_on_tags(m, l, in);
-		break;
-	case PEER_UNSENT_TEXT:
-		keeper_on_text(m, l, in);
-		break;
-	case PEER_UNSENT_KEPT:
-		late_on_kept(m, l, in);
-		break;
-	default:
-		on_placement_message(m, l, type, in);
-	}
-}
-
 static void on_parts_message(struct mesh *m, struct peer_link *l, unsigned type, struct wire *in)
 {
 	switch (type) {
@@ -176,7 +143,7 @@ static void on_parts_message(struct mesh *m, struct peer_link *l, unsigned type,
 		parts_on_answer(m, l, in);
 		break;
 	default:
-		on_unsent_message(m, l, type, in);
+		on_placement_message(m, l, type, in);
 	}
 }
 

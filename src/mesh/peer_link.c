@@ -16,10 +16,6 @@
 #include "sync/causal/cuts.h"
 #include "sync/definitions.h"
 #include "sync/inbox.h"
-#include "sync/late/answer.h"
-#include "sync/late/case.h"
-#include "sync/late/keeper.h"
-#include "sync/late/withdraw.h"
 #include "sync/push.h"
 #include "sync/read_barrier.h"
 #include "sync/repair.h"
@@ -66,10 +62,6 @@ void link_destroy(struct mesh *m, struct peer_link *l)
 	inbox_close(m, l);
 	group_close_link(m, l);
 	spool_close_link(m, l);
-	late_close_link(m, l);
-	answer_close_link(l);
-	keeper_close_link(l);
-	withdraw_close_link(l);
 	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
 		if (m->partition[p].repair.source == l)
 			repair_cancel(m, p);

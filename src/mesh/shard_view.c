@@ -2,7 +2,7 @@
  * and scans the backlog.
  *
  * Invariant: `fed` includes `applied` in every partition. While a link lasts, `applied` only grows,
- * except when the copy is dropped. Neither holds where strong mode replaces a partition.
+ * except when the copy is dropped. Neither holds where a partition is replaced.
  */
 #include "shard_view.h"
 
@@ -24,11 +24,9 @@
 #include "sync/causal/replace.h"
 #include "sync/causal/rounds.h"
 #include "sync/copy.h"
+#include "sync/diverged/divergence.h"
 #include "sync/inbox.h"
-#include "sync/late/answer.h"
-#include "sync/late/case.h"
-#include "sync/late/terms.h"
-#include "sync/late/withdraw.h"
+#include "sync/diverged/terms.h"
 #include "sync/libraries.h"
 #include "sync/push.h"
 #include "sync/repair.h"
@@ -58,8 +56,7 @@ void shard_view_detach(struct mesh *m, struct worker_channel *channel)
 	channel->protocol = 0;
 	channel->members_digest = 0;
 	channel->is_marking = false;
-	late_close_channel(m);
-	answer_close_channel(m, channel);
+	divergence_close_channel(&m->divergence);
 	buf_free(&channel->dump.state);
 	channel->dump.stage = DUMP_NONE;
 	fifo_free(&channel->copy_requests);
@@ -128,11 +125,10 @@ void shard_view_flush(struct mesh *m, struct worker_channel *channel)
 	channel->wants_poll = channel->has_unpolled_deltas = false;
 	channel->is_polling = true;
 	channel->polled_us = m->now.mono_us;
-	channel->polled_membership_hash = causal_has_leftovers(m) || group_has_leftovers(m) ||
-							  m->late.held_bytes != 0 ||
-							  spool_has_writes(m)
-						  ? 0
-						  : members_hash(m);
+	channel->polled_membership_hash =
+		causal_has_leftovers(m) || group_has_leftovers(m) || spool_has_writes(m)
+			? 0
+			: members_hash(m);
 }
 
 static unsigned read_partition(const struct worker_channel *channel, struct wire *in)
@@ -207,7 +203,7 @@ static void note_vector(struct mesh *m, unsigned p, const struct vector *v)
 {
 	const struct vector *before = stored_get(&m->partition[p].applied);
 	const bool may_have_shrunk = before->count == 0 || !vector_includes(v, before);
-	withdraw_note_vector(m, p, v);
+	divergence_note_vector(m, p, v);
 	unawaited_note_vector(m, p, v);
 	stored_set(&m->partition[p].applied, v);
 	causal_note_vector(m, p);
@@ -216,13 +212,9 @@ static void note_vector(struct mesh *m, unsigned p, const struct vector *v)
 	if (!replace_is_unfinished(m, p))
 		stored_join(&m->partition[p].fed, v);
 	for (uint64_t i = 0; i < v->count; i++) {
-		unsigned node_id = stamp_node(v->span[i].last);
-		/* Earlier releases take a term for the writes of a node, which may have had
-		 * data. */
-		origins_add(m,
-			    span_term(&v->span[i]) != 0 ? &m->origins.without_data
-							: &m->origins.seen,
-			    node_id);
+		const unsigned node_id = span_node(&v->span[i]);
+		if (node_id != 0)
+			origins_add(m, &m->origins.seen, node_id);
 		if (node_id == m->self.node_id)
 			note_own_stamp(m, p, v->span[i].last);
 	}
@@ -369,17 +361,11 @@ static void on_sync_message(struct mesh *m, struct worker_channel *channel, unsi
 	const bool is_dump =
 		type == WORKER_STATE || type == WORKER_PIECE || type == WORKER_DIFF_ANSWER;
 	if (is_dump)
-		catch_up_note_dump(m, &channel->dump);
-	if (is_dump)
 		transfer_on_dump(channel, type, in);
 	else if (type == WORKER_COPY_STATUS)
 		copy_on_status(m, channel, in);
 	else if (type == WORKER_DIFF_STATUS)
 		copy_on_comparison(m, channel, in);
-	else if (type == WORKER_UNSENT)
-		answer_on_worker(m, channel, in);
-	else if (type == WORKER_JUDGED)
-		late_on_judged(m, in);
 	else if (type == WORKER_SPOOLED)
 		spool_on_answer(m, channel, in);
 	else if (wire_require(in, type == WORKER_UNFINISHED))

@@ -135,6 +135,20 @@ static void describe_unlisted(const struct mesh *m, const struct peer *peer,
 	describe_peer(m, peer, row);
 }
 
+static void describe_pause(const struct mesh *m, struct mesh_status *ret)
+{
+	const unsigned first = partset_next(&m->paused, 0);
+	struct partset paused = m->paused;
+	if (m->undo.lacks_disk)
+		partset_join(&paused, &m->undo.wanted);
+	ret->paused_partitions = partset_count(&paused);
+	if (ret->paused_partitions > 0)
+		printable_copy_string(ret->pause_cause, sizeof(ret->pause_cause),
+				      refusal_text(first < BH_PARTITIONS
+							   ? m->partition[first].repair.refusal
+							   : REFUSAL_DISK));
+}
+
 void mesh_status(const struct mesh *m, struct mesh_status *ret)
 {
 	memset(ret, 0, offsetof(struct mesh_status, peer));
@@ -164,12 +178,7 @@ void mesh_status(const struct mesh *m, struct mesh_status *ret)
 	ret->offset = m->offsets.own;
 	ret->syncs = m->offsets.syncs;
 	memcpy(ret->last_rejection, m->last_rejection, sizeof(ret->last_rejection));
-	ret->paused_partitions = partset_count(&m->paused);
-	if (ret->paused_partitions > 0) {
-		enum refusal refusal = m->partition[partset_next(&m->paused, 0)].repair.refusal;
-		printable_copy_string(ret->pause_cause, sizeof(ret->pause_cause),
-				      refusal_text(refusal));
-	}
+	describe_pause(m, ret);
 	for (unsigned i = 0; i < m->addresses; i++) {
 		if (is_shown(m, m->address[i]))
 			describe_address(m, m->address[i], &ret->peer[ret->peer_count++]);

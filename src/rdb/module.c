@@ -33,17 +33,12 @@ const struct rdb_type *rdb_module_find(uint64_t id)
 	return NULL;
 }
 
-void rdb_module_begin(struct buf *out, const struct entry *e)
+void rdb_module_write(struct buf *out, const struct entry *e)
 {
 	const struct rdb_type *type = rdb_types[entry_type(e)];
 	rdb_put_byte(out, RDB_MODULE_2);
 	rdb_put_len(out, encode_name(entry_type(e)) << VERSION_BITS | type->module_version);
-}
-
-void rdb_module_write(struct buf *out, const struct entry *e)
-{
-	rdb_module_begin(out, e);
-	rdb_types[entry_type(e)]->write(out, e);
+	type->write(out, e);
 	rdb_put_len(out, RDB_FIELD_END);
 }
 

@@ -32,9 +32,6 @@ struct rdb_type {
 	/* Stores a small value in one step (compact.c). Returns false, with nothing stored, if
 	 * read() has to decide. */
 	bool (*read_compact)(struct rdb_target *t, uint8_t kind, struct rdb_reader r);
-	/* Of a module type: like write(), for about so many bytes. Returns true after the last. */
-	bool (*write_piece)(struct buf *out, const struct entry *e, struct rdb_cursor *at,
-			    uint64_t bytes);
 	/* Of a module type: see rdb_file_chunks(). The reader has no target. */
 	bool (*split)(struct rdb_reader r, struct rdb_chunks *chunks);
 	/* Likewise: see rdb_file_json(). */
@@ -85,8 +82,6 @@ bool rdb_get_field_string(struct rdb_reader *r, struct rdb_string *ret);
 void rdb_module_name(uint64_t id, struct buf *out);
 /* Returns the type with that name, or NULL. */
 const struct rdb_type *rdb_module_find(uint64_t id);
-/* Appends what precedes the fields. */
-void rdb_module_begin(struct buf *out, const struct entry *e);
 void rdb_module_write(struct buf *out, const struct entry *e);
 /* Reads what follows the kind's byte. */
 bool rdb_module_read(struct rdb_target *t, struct rdb_reader *r);

@@ -60,37 +60,11 @@ unsigned rdb_value_version(const struct entry *e)
 	return type->version != NULL ? type->version(e) : RDB_VERSION_WRITTEN;
 }
 
-/* `crc` is that of the bytes before `out`. */
-static void end_payload(struct buf *out, const struct entry *e, uint64_t crc)
-{
-	put_le(out, rdb_value_version(e), sizeof(uint16_t));
-	put_le(out, crc64_jones(crc, out->data, out->len), sizeof(uint64_t));
-}
-
 void rdb_payload_write(struct buf *out, const struct entry *e)
 {
 	rdb_value_write(out, e);
-	end_payload(out, e, 0);
-}
-
-bool rdb_payload_has_pieces(const struct entry *e)
-{
-	return rdb_types[entry_type(e)]->write_piece != NULL;
-}
-
-bool rdb_payload_write_piece(struct buf *out, const struct entry *e, struct rdb_cursor *at,
-			     uint64_t bytes)
-{
-	if (at->written == 0)
-		rdb_module_begin(out, e);
-	const bool is_last = rdb_types[entry_type(e)]->write_piece(out, e, at, bytes);
-	if (is_last) {
-		rdb_put_len(out, RDB_FIELD_END);
-		end_payload(out, e, at->crc);
-	}
-	at->crc = crc64_jones(at->crc, out->data, out->len);
-	at->written += out->len;
-	return is_last;
+	put_le(out, rdb_value_version(e), sizeof(uint16_t));
+	put_le(out, crc64_jones(0, out->data, out->len), sizeof(uint64_t));
 }
 
 bool rdb_value_read(struct rdb_target *target, const uint8_t *p, uint64_t n)

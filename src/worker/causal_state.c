@@ -3,7 +3,6 @@
 
 #include "bulkhead/store/gate.h"
 #include "crossshard/bell.h"
-#include "crossshard/wait.h"
 
 static uint64_t bound(void *context)
 {
@@ -11,20 +10,9 @@ static uint64_t bound(void *context)
 	return bakery_bound(w->proxypages, w->proxy_count);
 }
 
-static bool is_dead(const struct shardpage *page)
-{
-	return fence_worker_is_dead(&page->fence);
-}
-
-static void await(void *context, bool (*is_over)(const void *arg), const void *arg)
-{
-	fence_ring(context, UINT64_MAX);
-	(void)fence_wait(context, 0, is_over, arg, UINT64_MAX);
-}
-
 const struct round_host *causal_host(struct worker *w)
 {
-	static struct round_host host = { .bound = bound, .is_dead = is_dead, .await = await };
+	static struct round_host host = { .bound = bound };
 	for (unsigned i = 0; i < w->shards; i++)
 		host.pages[i] = i == w->index ? w->page : w->peers[i].page;
 	host.context = w;

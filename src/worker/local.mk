@@ -76,7 +76,6 @@ src_worker_libworker_a_SOURCES = \
 	src/worker/wal/log_load.c \
 	src/worker/wal/log_repair.c \
 	src/worker/wal/log_open.c \
-	src/worker/wal/log_tail.c \
 	src/worker/wal/log_thread.c \
 	src/worker/wal/mirror_file.c \
 	src/worker/wal/spill_file.c

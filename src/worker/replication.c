@@ -147,9 +147,6 @@ void replication_start(struct worker *w)
 		.has_lost_writes = w->page->has_lost_writes,
 		.is_strong = cluster_mode(s).has_consensus,
 		.has_gate = cluster_mode(s).has_rounds,
-		.read_wal = log_read_tail,
-		.wal_start = log_tail_start(),
-		.context = w,
 	};
 	if (membership != 0 && w->page->hlc != 0 &&
 	    w->shard.arena->root->member.epoch_start_ms == 0)
@@ -244,6 +241,10 @@ static bool serve_requests(struct worker *w)
 					       len };
 		at += sizeof(len) + len;
 		r->has_gossip_ticked |= len > 0 && message.ptr[0] == WORKER_WATERMARKS;
+		if (len > 0 && message.ptr[0] == WORKER_CLOSE_WAL) {
+			log_hurry(w);
+			log_leave_file(w);
+		}
 		serve_look_around(w);
 		crashpage_beat(w->crash);
 		if (!replica_serve(r->replica, message, pressure(w, len), &r->out))

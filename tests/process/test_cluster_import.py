@@ -152,32 +152,10 @@ def test_a_failover_and_the_return_of_the_old_primary(make_mesh, start_import):
     copies = source.full_syncs
     mesh.heal()
     old.start()
-    source.await_applied(full_syncs=copies + 1)
+    old.await_catch_up()
     finish(source)
-    assert await_master(mesh).client().lrange("list", 0, -1) == ["1", "2", "3"]
-    assert f"node {old.node_id} may have brought back writes" in source.importer.stderr.read()
-
-
-@pytest.mark.parametrize("remedy", ["empty", "import"])
-def test_the_end_before_the_old_primary_returns_is_no_success(make_mesh, start_import, remedy):
-    mesh = make_mesh([1, 1, 1], writers="primary")
-    await_online(mesh)
-    source = start_import(mesh[0])
-    source.write("INCR n")
-    source.await_applied()
-    old, copies = await_master(mesh), source.full_syncs
-    old.crash()
-    source.await_applied(full_syncs=copies + 1)
-    source.importer.send_signal(signal.SIGINT)
-    assert source.importer.wait(60) == 1
-    assert f"node {old.node_id} failed as the primary" in source.importer.stderr.read()
-    if remedy == "empty":
-        old.lose_disk()
-    old.start().await_catch_up()
-    if remedy == "import":
-        copies = source.full_syncs
-        start_import(await_master(mesh), "--flush").await_applied(full_syncs=copies + 1)
-    assert mesh.await_converged()[0, b"n"].value == b"1"
+    assert mesh.await_converged() and await_master(mesh).client().lrange("list", 0, -1) == ["1", "2", "3"]
+    assert source.full_syncs == copies
 
 
 @pytest.mark.parametrize("way", ["command", *long_or_short(["queued script", "import"], [])])

@@ -163,26 +163,6 @@ def test_a_failover_keeps_a_transaction_whole(make_mesh, options):
     await_event("the successor has all keys", lambda: call(new, "EXISTS", *keys) == len(keys))
 
 
-@pytest.mark.parametrize("consistency, mode", [("eventual", "cut"), ("eventual", "silent"), ("causal", "silent")])
-def test_a_former_primarys_finished_jobs_do_not_reappear(make_mesh, consistency, mode):
-    """Both of two nodes lead while they are apart. The unsent writes take many messages, and no client may pop between them."""
-    mesh = make_mesh([1, 1], relayed=True, writers="primary", failover_quorum=1, consistency=consistency)
-    old = primary_of(mesh)
-    new, = (node for node in mesh if node is not old)
-    assert call(old, "SET", "n", 1) == "OK" and call(old, "WAIT", 1, 60000) == 1
-    mesh.partition([old], [new], mode=mode)
-    with connection(old.port) as link:
-        assert ask(link, "RPUSH", "jobs", "finished") == 1
-        for _ in range(40):
-            assert ask(link, "SET", "{jobs}payload", "x" * 10000) == "OK"
-        assert ask(link, "LPOP", "jobs") == "finished" and ask(link, "RPUSH", "jobs", "waiting") == 1
-    with connection(primary_of([new]).port) as worker:
-        worker.send_command("BLPOP", "jobs", 0)
-        await_event("the worker is blocked", lambda: "blocked_clients:1" in call(new, "INFO", "clients"))
-        mesh.heal()
-        assert worker.read_response() == ["jobs", "waiting"]
-
-
 @pytest.mark.real_time("races")
 def test_failover_and_quorum(make_mesh):
     mesh = make_mesh([1, 1, 1], relayed=True, writers="primary", start=False)
@@ -192,7 +172,7 @@ def test_failover_and_quorum(make_mesh):
     rest = [node for node in mesh if node is not old]
     assert call(old, "SET", "n", 100) == "OK" and call(old, "WAIT", 2, 60000) == 2
     mesh.partition([old], rest)
-    unsent = call(old, "INCRBY", "n", 10) == 110
+    call(old, "INCRBY", "n", 10)
     new = primary_of(rest)
     assert call(new, "INCR", "n") == 101
     assert await_event("the old primary answers", lambda: try_call(old, "INCR", "n")) == "READONLY"
@@ -200,7 +180,7 @@ def test_failover_and_quorum(make_mesh):
     assert "add --force" in old._admin("cluster failover")[2]
     mesh.heal()
     assert primary_of(mesh) is new
-    await_event("both have all writes", lambda: all(call(node, "GET", "n") == str(101 + 10 * unsent) for node in (new, old)))
+    await_event("both have its history", lambda: all(try_call(node, "GET", "n") == "101" for node in (new, old)))
 
     def page():
         with urllib.request.urlopen(f"http://127.0.0.1:{old.settings['admin_port']}/page.json") as answer:
@@ -213,7 +193,7 @@ def test_failover_and_quorum(make_mesh):
     await_event("there is no primary", lambda: old.cluster_status()["primary"]["vacant_partitions"] == 256, every=0.02)
     assert await_event("it answers", lambda: try_call(old, "INCR", "n")) == "READONLY"
     old.ctl("cluster", "failover", "--force")
-    assert call(old, "INCR", "n") == 102 + 10 * unsent
+    assert call(old, "INCR", "n") == 102
 
 
 @pytest.mark.parametrize("members", [2, 4])

@@ -254,25 +254,10 @@ def test_a_primary_returns_with_writes_that_it_had_not_sent(make_mesh, has_diver
     received = new.peer(old.node_id)["bytes_received"]
     mesh.heal()
     old.start()
-    await_event("they agree", lambda: length(old) == length(new) == JOBS + 2 + has_diverged, 120, every=0.05)
-    assert "unsent" in old.redis.lrange(QUEUE, -3, -1)
+    await_event("they agree", lambda: length(old) == length(new) == JOBS + 1 + has_diverged, 120, every=0.05)
+    assert "unsent" not in old.redis.lrange(QUEUE, -3, -1)
     assert "is paused" not in new.log() and "from disk" not in new.log()
     assert new.peer(old.node_id)["bytes_received"] - received < MIB
-
-
-def test_a_job_that_both_primaries_took_needs_no_copy_of_the_queue(make_mesh):
-    mesh = make_mesh([1, 1], relayed=True, writers="primary", failover_quorum=1, **TIGHT)
-    old, (new,) = fill(mesh)
-    mesh.partition([old], [new])
-    for _ in range(3):
-        old.redis.lmove(QUEUE, "bull:q:active", "LEFT", "LEFT")
-    old.redis.rpush(QUEUE, "unsent")
-    await_event("the replica takes over", lambda: try_call(new, "RPUSH", QUEUE, "later") == JOBS + 1, every=0.05)
-    new.redis.lmove(QUEUE, "bull:q:active", "LEFT", "LEFT")
-    mesh.heal()
-    await_event("they agree", lambda: length(old) == length(new) == JOBS + 1, 120, every=0.05)
-    assert new.redis.lrange(QUEUE, -2, -1) == ["later", "unsent"] and new.redis.llen("bull:q:active") == 1
-    assert "is paused" not in new.log()
 
 
 def test_a_merge_in_place_does_not_resync_a_redis_replica(make_mesh, make_cluster):

@@ -123,36 +123,36 @@ def test_old_and_new_nodes_follow_one_primary(make_mesh, released, tmp_path, set
     assert not any("malformed" in node.log() for node in mesh)
 
 
-def test_old_nodes_follow_a_new_successor(make_mesh, released, tmp_path):
-    """They pass its term on as a write. The former primary cannot list its unsent writes, which merge as before."""
+@pytest.mark.parametrize("upgraded", ["former", "successor", "neither"])
+def test_a_failover_during_an_upgrade(make_mesh, released, tmp_path, upgraded):
+    """Only two nodes of the last release merge unsent writes. Their intents, forwarded merges and files stay readable."""
     mesh = make_released(make_mesh, released, tmp_path, writers="primary", appendfsync="always")
     old = primary_of(mesh)
     new, replica = (node for node in mesh if node is not old)
-    upgrade_member(mesh, new)
-    assert try_call(replica, "CONFIG", "SET", "replica-priority", 0) == "OK"
+    if upgraded != "neither":
+        upgrade(old if upgraded == "former" else new, is_in_place=True)
+        await_online(mesh)
+    assert primary_of(mesh) is old and try_call(replica, "CONFIG", "SET", "replica-priority", 0) == "OK"
     unsent_writes.run(old, ("SET", "n", 1))
     unsent_writes.confirm(old, 2)
-    unsent_writes.crash_with_unsent(old, ("INCR", "n"), ("RPUSH", "jobs", "a"))
+    unsent_writes.crash_with_unsent(old, ("SET", "session", "old"), ("RPUSH", "jobs", "a"))
     assert primary_of([new, replica]) is new
-    unsent_writes.run(new, ("INCR", "n"), ("DEL", "absent"), ("SREM", "absent", 1))  # the old replica gets intents
+    unsent_writes.run(new, ("INCR", "n"), ("DEL", "session"))
     unsent_writes.confirm(new, 1)
-    old.start()
-    await_event("the job arrives", lambda: try_call(new, "LLEN", "jobs") == 1, every=0.05)
-    assert unsent_writes.values(unsent_writes.converged(mesh, new)) == {"n": b"3", "jobs": [b"a"]}
-    assert not any("malformed" in node.log() for node in mesh)
-
-
-def test_an_old_replica_gets_a_primarys_merge_by_state_sync(make_mesh, released, tmp_path):
-    """The former primary cannot reach it, so it has no other way to the unsent writes."""
-    mesh = make_mesh([2, 1, 2], start=False, relayed=True, writers="primary", failover_quorum=1)
-    replica = mesh[2]
-    replica.programs, replica.settings["replica_priority"] = link_programs(tmp_path / "programs", released), 0
-    f = unsent_writes.Failover(lambda *_, **__: mesh.start())
-    unsent_writes.run(f.old, [("RPUSH", "jobs", "a"), ("SET", "n", 1)], ("SET", "session", "old"))
-    unsent_writes.run(f.new, ("SET", "session", "new"))
-    mesh.partition([f.old, f.new], [f.new, replica])
-    await_event("the job arrives", lambda: try_call(replica, "LLEN", "jobs") == 1, every=0.05)
-    assert unsent_writes.values(unsent_writes.converged(mesh, f.new)) == {"n": b"1", "jobs": [b"a"], "session": b"new"}
+    old.start_syncing()
+    if upgraded == "successor":  # the former primary waits for a merge until it is upgraded
+        await_event("it is connected", lambda: new.peer(old.node_id)["state"] != "down", every=0.05)
+        upgrade(old, is_in_place=False)
+    merged = {"jobs": [b"a"]} if upgraded == "neither" else {}
+    await_event("it has saved writes", lambda: unsent_writes.files(old), every=0.05)
+    assert unsent_writes.values(unsent_writes.converged(mesh, new)) == {"n": b"2", **merged}
+    for node in mesh:
+        upgrade(node, is_in_place=False)
+        await_online(mesh)
+        node.await_catch_up()
+    primary = primary_of(mesh)
+    assert 'SET "session"' in old.ctl("unsent", "list") and unsent_writes.replay(old) == 0
+    assert unsent_writes.values(unsent_writes.converged(mesh, primary)) == {"n": b"2", "jobs": [b"a"], "session": b"old"}
     assert not any("malformed" in node.log() for node in mesh)
 
 

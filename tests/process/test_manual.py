@@ -115,11 +115,10 @@ def test_highlights(operator, section):
 
 @follows("UNSENT.md#replay-saved-writes")
 def test_replay_unsent_writes(running, section):
-    """test_history.py replays files that a primary has written."""
+    """test_diverged.py replays files that a primary has written."""
     (running.data / "unsent").mkdir()
     (running.data / "unsent/1.resp").write_bytes(b"*1\r\n$5\r\nMULTI\r\n*2\r\n$4\r\nINCR\r\n$1\r\nn\r\n*1\r\n$4\r\nEXEC\r\n")
-    example, = (block.text for block in manual.BLOCKS if block.section == section)
-    subprocess.run(example.replace("redis-cli", f"redis-cli -p {running.port}"), shell=True, cwd=running.data, check=True, timeout=60)
+    running.follow(section)
     assert running.client().get("n") == "1"
 
 

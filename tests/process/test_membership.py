@@ -203,7 +203,10 @@ def test_an_unknown_member_saves_the_writes_that_can_no_longer_be_merged(make_me
     await_event("health says so", lambda: "unsent_writes" in [c["condition"] for c in unknown.status()["conditions"]], every=0.05)
     await_online(mesh)
     mesh.await_converged()
-    assert any(harness.resp("SET", "{t}rescued", "precious") in path.read_bytes() for path in unknown.directory.glob("**/unsent/*.resp"))
+    await_event("the links are exported", lambda: "export --dir" in unknown.ctl("unsent", "list"), every=0.1)
+    links, copy = min(unknown.directory.glob("unsent/*/wal")).parent, unknown.directory / "earlier.rdb"
+    unknown.ctl("export", "--dir", str(links), str(copy))
+    assert b"precious" in copy.read_bytes()
 
 
 def test_forgotten_node_returns_only_empty(make_mesh):

@@ -4,8 +4,7 @@ import pytest
 from harness import await_event
 from support.failover import await_spread, call, primary_of
 from support.functions import library
-from support.health import condition_details
-from support.unsent_writes import Failover, confirm, converged, crash_with_unsent, files, replay, run, saved
+from support.unsent_writes import Failover, confirm, converged, crash_with_unsent, run
 
 
 def load(name, result):
@@ -37,21 +36,9 @@ def definitions(node):
     return found
 
 
-def await_outcome(mesh, primary, expected, commands):
-    """`commands` are the beginnings of those that are saved."""
-    await_event("the losers are saved", lambda: len(saved(primary)) >= len(commands), every=0.05)
+def await_outcome(mesh, expected):
     for node in mesh:
         await_event(f"node {node.node_id} has {expected}", lambda: definitions(node) == expected, every=0.05)
-    texts = sorted(command for command, in saved(primary))
-    assert len(texts) == len(commands) and all(map(str.startswith, texts, sorted(commands))), texts
-
-
-def saved_anywhere(mesh):
-    return {command for node in mesh for transaction in saved(node) for command in transaction}
-
-
-def text(command):
-    return " ".join(map(str, command))
 
 
 @pytest.mark.parametrize("restarts", [False, True])
@@ -71,14 +58,7 @@ def test_the_successors_definitions_stand(make_mesh, restarts):
     f.heal()
     expected = {name: library(name, result) for name, result in dict(replaced=2, kept=2, sent=2, free=1, new=1).items()}
     expected.update(altered=["a", "s"], link="altered", both=["a", "s", "u"], named=["a"], name="named", other=["a"])
-    await_outcome(f.mesh, f.new, expected, [
-        text(load("deleted", 1)), text(load("replaced", 1)), "FUNCTION DELETE kept", "FT.DROPINDEX altered", "FT.ALIASDEL link",
-        "FT.CREATE dropped _REPLACE", "FT.ALIASUPDATE live other", "FT.DROPINDEX named"])
-    await_event("health reports them", lambda: "unsent_writes" in condition_details(f.new), every=0.05)
-    assert set(replay(f.new, files(f.new))) <= {b"-Alias does not exist"}  # the drop may come first
-    after = await_event("the indexes are known", lambda: definitions(f.new), every=0.05)
-    assert (after["deleted"], after["dropped"], after["live"]) == (library("deleted", 1), ["a", "u"], "other")
-    assert not after.keys() & {"kept", "altered", "named"}
+    await_outcome(f.mesh, expected)
 
 
 def test_the_successors_flush_removes_what_it_never_got(make_mesh):
@@ -86,14 +66,13 @@ def test_the_successors_flush_removes_what_it_never_got(make_mesh):
     run(f.old, load("early", 1), [create("index", "a")])
     run(f.new, ("FUNCTION", "FLUSH"), ("FLUSHALL",), load("later", 2))
     f.heal()
-    await_outcome(f.mesh, f.new, {"later": library("later", 2)}, [text(load("early", 1)), "FT.CREATE index _REPLACE"])
+    await_outcome(f.mesh, {"later": library("later", 2)})
 
 
 def test_an_unsent_flush_drops_no_index(make_mesh):
     f = Failover(make_mesh, create("index", "a"), ("FT.ALIASADD", "alias", "index"))
     run(f.old, [("FLUSHALL",)])
     f.heal()
-    await_event("the drop is saved", lambda: ["FT.DROPINDEX index"] in saved(f.new), every=0.05)
     for node in f.mesh:
         await_event("the index is there", lambda: definitions(node) == {"index": ["a"], "alias": "index"}, every=0.05)
 
@@ -108,7 +87,7 @@ def test_a_crash_in_a_cluster_of_three(make_mesh):
     run(new, ("FUNCTION", "DELETE", "deleted"), load("sent", 2))
     old.start()
     converged(mesh, new)
-    await_outcome(mesh, new, {"sent": library("sent", 2), "new": library("new", 1)}, [text(load("deleted", 1))])
+    await_outcome(mesh, {"sent": library("sent", 2), "new": library("new", 1)})
 
 
 def test_cluster_mode(make_mesh):
@@ -120,34 +99,12 @@ def test_cluster_mode(make_mesh):
     await_spread(rest)
     run(rest[0], ("FUNCTION", "DELETE", "deleted"), alter("altered", "s"))
     old.start()
-    await_event("the losers are saved", lambda: saved_anywhere(rest) == {"FT.DROPINDEX altered", text(load("deleted", 1))}, every=0.05)
     for node in mesh:
         await_event("the successor's stand", lambda: definitions(node) == {"new": library("new", 1), "altered": ["a", "s"]}, every=0.05)
 
 
-def test_a_definition_is_kept_until_its_file_is_durable(make_mesh):
-    f = Failover(make_mesh, load("both", 0), create("index", "a"))
-    run(f.old, load("both", 1), [alter("index", "u")], load("flushed", 1))
-    run(f.new, ("FUNCTION", "FLUSH"), load("both", 2), [("FT.DROPINDEX", "index")])
-    unsent = definitions(f.old)
-    (f.new.directory / "unsent").write_text("")
-    f.new.allowed_errors += ["cannot save the writes of a former primary"]
-    f.mesh.heal()
-    await_event("health says why", lambda: condition_details(f.new).get("unsent_writes") == "Not a directory", every=0.05)
-    assert call(f.new, "WAITAOF", 1, 0, 60000)[0] == 1
-    f.new.crash()
-    f.restart_old()
-    assert await_event("the indexes are known", lambda: definitions(f.old), every=0.05) == unsent
-    (f.new.directory / "unsent").unlink()
-    f.new.start()
-    for node in f.mesh:
-        await_event("the successor's stand", lambda: definitions(node) == {"both": library("both", 2)}, every=0.05)
-    texts = [command for command, in saved(f.new)]
-    assert {text(load("both", 1)), text(load("flushed", 1))} < set(texts) and any(t.startswith("FT.CREATE index") for t in texts)
-
-
 @pytest.mark.parametrize("nodes", [2, 4])
-def test_two_primaries_in_cluster_mode_save_what_loses(make_mesh, nodes):
+def test_two_primaries_in_cluster_mode_agree(make_mesh, nodes):
     mesh = make_mesh([1] * nodes, relayed=True, writers="primary", failover_quorum=nodes // 2, cluster_enabled="yes")
     await_spread(mesh)
     sides = mesh[:nodes // 2], mesh[nodes // 2:]
@@ -166,10 +123,6 @@ def test_two_primaries_in_cluster_mode_save_what_loses(make_mesh, nodes):
         return all(other == first for other in others) and first
     found = await_event("all nodes agree", agreed, every=0.05)
     assert found.keys() == {"single", "loaded", "created", "same"} and found["single"] == library("single", 1)
-    loser = load("loaded", 1 if found["loaded"] == library("loaded", 2) else 2)
-    indexes = saved_anywhere(mesh) - {text(loser)}
-    assert text(loser) in saved_anywhere(mesh)
-    assert sorted(command.split()[:2] for command in indexes) == [["FT.CREATE", "created"], ["FT.CREATE", "dropped"]]
 
 
 def test_an_unsent_flush_drops_no_index_in_cluster_mode(make_mesh):
@@ -185,4 +138,3 @@ def test_an_unsent_flush_drops_no_index_in_cluster_mode(make_mesh):
     old.start()
     for node in mesh:
         await_event("the index is there", lambda: definitions(node) == {"index": ["a"], "alias": "index"}, every=0.05)
-    assert "FT.DROPINDEX index" in saved_anywhere(rest)

@@ -4,6 +4,7 @@
 
 #include "../unit/replica_net.h"
 #include "bulkhead/base/num.h"
+#include "bulkhead/mesh/unsent.h"
 #include "bulkhead/store/gate.h"
 #include "bulkhead/store/replicated.h"
 #include "bulkhead/store/scripts.h"
@@ -223,6 +224,28 @@ void check_rollback(struct node *n)
 		write->all_lost |= write->origin_lost && !survives;
 	}
 	n->lost_us = sim.now_us;
+}
+
+void check_note_saved(struct node *n, struct slice request)
+{
+	static struct vector history;
+	struct wire in = wire_of(request);
+	(void)wire_varint(&in);
+	for (struct unsent_entry e; unsent_entry_next(&in, &e);) {
+		struct wire bytes = wire_of(e.history);
+		partset_add(&n->saved, e.partition);
+		if (e.digest == 0)
+			continue;
+		sim_require(wire_vector(&bytes, &history), "a malformed request");
+		for (unsigned i = 0; i < sim.writes; i++) {
+			struct write *write = &sim.write[i];
+			if (sim.tag[write->tag].partition != e.partition || !node_has(n, i) ||
+			    vector_covers(&history, write->stamp))
+				continue;
+			write->origin_lost = write->all_lost = true;
+			write->acked = write->durable = 0;
+		}
+	}
 }
 
 void check_loss(struct node *n, enum loss loss)

@@ -300,11 +300,11 @@ static void send_requests(struct worker *w)
 
 static bool save_unsent(struct node *n)
 {
-	struct slice text;
-	const uint64_t number = mesh_unsent_text(n->mesh, &text);
+	struct slice request;
+	const uint64_t number = mesh_unsent_request(n->mesh, &request);
 	if (number == 0 || n->cannot_save)
 		return false;
-	buf_append(&n->unsent, text.ptr, text.len);
+	check_note_saved(n, request);
 	mesh_unsent_saved(n->mesh, number);
 	return true;
 }

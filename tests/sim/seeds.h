@@ -30,13 +30,12 @@ static inline void seeds_print_current(int signal_number)
 }
 
 /*
- * The short run starts at `short_first`. The long run starts at a random seed, and a slower variant
+ * The short run starts at 1. The long run starts at a random seed, and a slower variant
  * takes fewer. SEED and ROUNDS override both. From here on, a panic or crash prints its seed.
  */
-static inline struct seeds seeds_begin_at(uint64_t short_first, uint64_t short_count,
-					  uint64_t long_count)
+static inline struct seeds seeds_begin(uint64_t short_count, uint64_t long_count)
 {
-	struct seeds seeds = { short_first, short_count };
+	struct seeds seeds = { 1, short_count };
 
 	if (test_is_long()) {
 		uint32_t first;
@@ -51,11 +50,6 @@ static inline struct seeds seeds_begin_at(uint64_t short_first, uint64_t short_c
 	signal(SIGABRT, seeds_print_current);
 	signal(SIGSEGV, seeds_print_current);
 	return seeds;
-}
-
-static inline struct seeds seeds_begin(uint64_t short_count, uint64_t long_count)
-{
-	return seeds_begin_at(1, short_count, long_count);
 }
 
 #endif

@@ -99,7 +99,6 @@ void sim_finish(void)
 		disk_close(n);
 		membership_erase(n);
 		buf_free(&n->log);
-		buf_free(&n->unsent);
 	}
 }
 

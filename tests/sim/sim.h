@@ -128,8 +128,8 @@ struct node {
 	unsigned first_write; /* earlier ones have no acknowledgement left to check */
 	uint64_t acked_version, steps;
 	struct buf log;
-	struct buf unsent; /* the files of that directory */
-	bool cannot_save;  /* those */
+	struct partset saved; /* partitions whose writes it has saved in unsent/ */
+	bool cannot_save;
 };
 
 enum write_kind { WRITE_INCREMENT, WRITE_CREATE, WRITE_DELETE, WRITE_PUBLISH };
@@ -141,7 +141,7 @@ struct write {
 	unsigned origin, tag;
 	unsigned amount;
 	unsigned deleted_by; /* number of a write, or 0 */
-	uint64_t at_us, stamp_ms, position, lsn;
+	uint64_t at_us, stamp, stamp_ms, position, lsn;
 	bool origin_lost, all_lost;
 	bool is_part;   /* of a cross-shard transaction */
 	bool has_queue; /* it left one of three entries pending, in version 3 */
@@ -386,6 +386,8 @@ void check_rollback(struct node *n);
 /* After each step: a node that has caught up has what all others had when it began to. */
 void check_catch_up(struct node *n);
 void check_loss(struct node *n, enum loss loss);
+/* The node has saved the writes of this request (mesh/unsent.h). No others may be dropped. */
+void check_note_saved(struct node *n, struct slice request);
 /* The node's gossip process no longer knows which watermarks it has issued. */
 void check_forget_watermarks(const struct node *n);
 /* Called with each warning in a node's log. */

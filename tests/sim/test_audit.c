@@ -164,11 +164,6 @@ static void merge_blindly(struct node *seed)
 	}
 }
 
-static bool has_saved(const struct node *n, const char *text)
-{
-	return n->unsent.len > 0 && memmem(n->unsent.data, n->unsent.len, text, strlen(text));
-}
-
 START_TEST(test_audit_is_not_needed_however_late_an_unknown_member_returns)
 {
 	sim_init(1, 3);
@@ -186,7 +181,7 @@ START_TEST(test_audit_is_not_needed_however_late_an_unknown_member_returns)
 	ck_assert_uint_ne(node_status(b)->revived_id, 0);
 	check_reclamation();
 	ck_assert_uint_ne(sim.write[0].must_report, 0);
-	ck_assert_uint_eq(c->unsent.len, 0);
+	ck_assert(partset_is_empty(&c->saved));
 	sim_finish();
 }
 END_TEST
@@ -220,8 +215,8 @@ START_TEST(test_audit_an_unknown_member_saves_its_keys_before_it_loses_any)
 		await_audit();
 		check_convergence();
 		ck_assert_str_eq(run(a, "MGET @deleted @count"), "*2\r\n$-1\r\n$4\r\n1111\r\n");
-		ck_assert(has_saved(c, "}lost\r\n$1\r\nv\r\n") && has_saved(c, "}key99\r\n"));
-		ck_assert_uint_eq(a->unsent.len + b->unsent.len, 0);
+		ck_assert(partset_has(&c->saved, sim.tag[TAG].partition));
+		ck_assert(partset_is_empty(&a->saved) && partset_is_empty(&b->saved));
 		assert_logged(c, "has saved its keys of partition");
 		sim_finish();
 	}

@@ -325,12 +325,9 @@ static void run_seed(uint64_t seed)
 	finish();
 }
 
-/* Known defect: in CAUSAL_CLUSTER, each primary merges its share of a former primary's unsent
- * writes on its own, so a write can show before its cause. Up to a tenth of that mode's seeds find
- * it, among them 4 and 39. The short series has none of them. */
 START_TEST(test_crash_keeps_the_guarantees_under_faults)
 {
-	const struct seeds seeds = seeds_begin_at(1 + MODES, MODES, LONG_SEEDS);
+	const struct seeds seeds = seeds_begin(MODES, LONG_SEEDS);
 	uint64_t handovers = 0;
 	for (uint64_t seed = seeds.first; seed < seeds.first + seeds.count; seed++) {
 		run_seed(seed);

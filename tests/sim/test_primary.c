@@ -6,7 +6,7 @@
 #include <stdio.h>
 
 #include "bulkhead/base/mem.h"
-#include "bulkhead/crdt/history.h"
+#include "bulkhead/crdt/term.h"
 #include "bulkhead/store/replicated.h"
 #include "../unit/test_child.h"
 #include "../unit/test_base.h"
@@ -462,9 +462,9 @@ static void cut_off_the_primary(void)
 	finish(1);
 }
 
-/* More late writes than can wait for a cut, and node 1 hears late that it is no longer the
+/* More unsent writes than can wait for a cut, and node 1 hears late that it is no longer the
  * primary. */
-static void return_with_many_late_writes(void)
+static void return_with_many_unsent_writes(void)
 {
 	for (unsigned writes = 20; writes < 26; writes++) {
 		sim_init(1, 2);
@@ -824,7 +824,7 @@ static void (*const cases[])(void) = {
 	return_partitions_of_two,
 	kill_the_primary,
 	cut_off_the_primary,
-	return_with_many_late_writes,
+	return_with_many_unsent_writes,
 	mute_the_primary,
 	pause_the_primary,
 	elect_a_lagging_node,

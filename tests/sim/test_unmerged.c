@@ -53,7 +53,7 @@ static void start(enum setup setup)
 		file_limit_size(n, 1);
 }
 
-/* With more memory, every node gets every write. */
+/* With more memory, every node catches up. */
 static void finish(void)
 {
 	set_memory(800);
@@ -70,7 +70,7 @@ static void isolate(struct node *isolated)
 	}
 }
 
-/* Leaves a former primary with writes that no node has room to merge, and returns it. */
+/* Leaves a former primary that has no room for its successor's copy, and returns it. */
 static struct node *diverge(void (*write)(unsigned count))
 {
 	struct node *former = primary_of(0);
@@ -126,7 +126,7 @@ START_TEST(test_unmerged_a_former_primary_does_not_win_by_its_clock)
 	const unsigned last = workload_increment(primary_of(0), 0);
 	faults_heal();
 	sim_run(12 * SECOND);
-	ck_assert_uint_gt(node_status(primary_of(0))->paused_partitions, 0);
+	ck_assert_uint_gt(node_status(former)->paused_partitions, 0);
 	node_kill_gossip(primary_of(0), 120 * SECOND);
 	sim_run(2 * SECOND);
 	sim_require(sim_run_until(has_primary, SECOND), "no primary");
@@ -151,53 +151,17 @@ START_TEST(test_unmerged_the_only_current_node_restarts_during_a_pause)
 }
 END_TEST
 
-static void add_keys(unsigned count)
-{
-	struct node *n = primary_of(0);
-	for (unsigned i = 0; i < count; i++) {
-		workload_value(n, 0, "SET", "key#", n->id * count + i, 2ull * JOB_BYTES);
-		sim_run(5 * MS);
-	}
-}
-
-/* More partitions wait for a state sync than are tried at once. */
-START_TEST(test_unmerged_a_failover_with_many_paused_partitions)
-{
-	start(SOLE);
-	(void)workload_command(primary_of(0), 0, "DEL @jobs", 0);
-	check_convergence();
-	set_memory(90);
-	const struct node *former = diverge(add_keys);
-	ck_assert_uint_gt(node_status(primary_of(0))->paused_partitions, 16);
-	node_kill_gossip(primary_of(0), 120 * SECOND);
-	sim_run(3 * SECOND);
-	ck_assert(has_primary() && primary_of(0) != former);
-	finish();
-}
-END_TEST
-
-/* The former primary is ahead in the queue's partition, but behind in many others. */
-START_TEST(test_unmerged_a_primary_serves_without_room_for_a_state_sync)
-{
-	start(SOLE);
-	(void)diverge(add_keys);
-	ck_assert_uint_gt(node_status(primary_of(0))->paused_partitions, 0);
-	ck_assert(workload_admits(primary_of(0), 0));
-	finish();
-}
-END_TEST
-
 START_TEST(test_unmerged_retries_neither_end_the_pause_nor_fill_the_primary)
 {
 	start(SOLE);
-	(void)diverge(push_jobs);
+	const struct node *former = diverge(push_jobs);
 	sim.bytes_per_s = 1 << 20; /* so that a retry takes a while */
 	const uint64_t bytes = node_data_bytes(primary_of(0));
 	for (unsigned i = 0; i < 900; i++) {
 		sim_run(100 * MS);
 		ck_assert_uint_lt(node_data_bytes(primary_of(0)), bytes + bytes / 10);
-		EACH_NODE (n) /* only the primary takes unsent writes */
-			ck_assert_uint_eq(node_status(n)->paused_partitions, n == primary_of(0));
+		EACH_NODE (n)
+			ck_assert_uint_eq(node_status(n)->paused_partitions, n == former);
 	}
 	finish();
 }
@@ -334,8 +298,6 @@ int main(void)
 		TEST_SLOW(test_unmerged_the_node_with_the_latest_writes_leads_during_a_pause),
 		TEST_SLOW(test_unmerged_a_former_primary_does_not_win_by_its_clock),
 		TEST_SLOW(test_unmerged_the_only_current_node_restarts_during_a_pause),
-		TEST_SLOW(test_unmerged_a_failover_with_many_paused_partitions),
-		TEST_SLOW(test_unmerged_a_primary_serves_without_room_for_a_state_sync),
 		TEST_SLOW(test_unmerged_retries_neither_end_the_pause_nor_fill_the_primary),
 		TEST_SLOW(test_unmerged_a_primary_that_cannot_merge_names_a_successor),
 		TEST_SLOW(test_unmerged_a_loading_node_is_awaited_only_after_an_absence),

@@ -450,7 +450,6 @@ START_TEST(test_whole_a_stuck_replica_leads_only_by_force)
 }
 END_TEST
 
-/* A simulated node has no unsent/, so the withdrawal that follows is left to the process tests. */
 static void find_whole_leader(unsigned nodes, uint64_t down_us, enum loss loss,
 			      bool may_others_lead)
 {

@@ -111,7 +111,8 @@ static unsigned commit(struct write *write)
 	struct worker *w = worker_of(&sim.node[write->origin], write->tag);
 	tx_commit(&w->h.sh);
 	worker_leave(w);
-	write->stamp_ms = tx_stamp_ms(w->h.sh.page->hlc);
+	write->stamp = w->h.sh.page->hlc;
+	write->stamp_ms = tx_stamp_ms(write->stamp);
 	write->position = w->h.sh.page->replica.committed_own;
 	write->lsn = w->h.sh.page->log.end;
 	sim.writes++;

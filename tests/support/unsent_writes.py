@@ -1,7 +1,6 @@
 """A former primary with writes that its successor never got."""
 import os
 import signal
-import socket
 
 import redis
 
@@ -94,7 +93,9 @@ def values(data):
 
 
 def files(node):
-    await_event("no file is pending", lambda: not list(node.directory.glob("unsent/*.pending")), every=0.05)
+    def is_exported():
+        return not any(path.parent.suffix != ".old" for path in node.directory.glob("unsent/*/request"))
+    await_event("the links are exported", is_exported, every=0.05)
     return sorted(node.directory.glob("unsent/*.resp"))
 
 
@@ -114,14 +115,12 @@ def saved(node):
     return transactions
 
 
-def replay(node, paths):
-    """Returns the errors."""
-    with socket.create_connection(("127.0.0.1", node.port), 60) as s:
-        s.sendall(b"".join(path.read_bytes() for path in paths) + b"ECHO replayed\r\n")
-        replies = b""
-        while not replies.endswith(b"replayed\r\n"):
-            replies += s.recv(1 << 16)
-    return [line for line in replies.split(b"\r\n") if line.startswith(b"-")]
+def replay(node, *arguments):
+    """Returns the exit status."""
+    files(node)
+    result = node.ctl("unsent", "replay", *arguments, check=False)
+    print(result.stdout, result.stderr)
+    return result.returncode
 
 
 def read(node, *words):

@@ -63,7 +63,7 @@ enum worker_message {
 	WORKER_REFUSED,
 
 	/* ---- causal mode (crdt/round.h) ---- */
-	/* To the worker: round u64, gate_words.verified u64, enum round_flag u8, the cut as 2 u64,
+	/* To the worker: round u64, gate_words.verified u64, closes u8, the cut as 2 u64,
 	 * round_words.leads u64; then items, each the type WORKER_DELTAS, WORKER_STATE_PUT or
 	 * WORKER_PUBLISH and a byte string. Answered by one of the next two, unless another worker
 	 * declines the round. */
@@ -71,8 +71,7 @@ enum worker_message {
 	/* Round u64, backlog position u64, shardpage.cut as 2 u64, then the lsn and the vectors as
 	 * in WORKER_VECTORS. */
 	WORKER_CUT,
-	/* Round u64. Follows the WORKER_REFUSED that says why. Every worker sends it for a joint
-	 * round that was rolled back. */
+	/* Round u64. Follows the WORKER_REFUSED that says why. */
 	WORKER_ROUND_DECLINED,
 
 	/* ---- placement ---- */
@@ -93,7 +92,9 @@ enum worker_message {
 	WORKER_PIECE,
 	/* To the source's worker: partition u8, node id varint. The receiver has all of it. */
 	WORKER_COPY_END,
-	/* To the receiver's worker: partition u8, attempt varint; a piece; again those two. */
+	/* To the receiver's worker: partition u8, attempt varint; a piece; again those two.
+	 * If the copy is to replace the partition, two vectors end the first: the writes that may
+	 * be dropped, and those that the copy must have. */
 	WORKER_COPY_ASK,
 	WORKER_COPY_PUT,
 	WORKER_COPY_STEP,
@@ -145,13 +146,11 @@ enum worker_message {
 	WORKER_DIFF_QUERY = 64,
 	/* lsn u64, as above; then the answer. */
 	WORKER_DIFF_ANSWER,
-	/* To the receiver's worker: partition u8, attempt varint, may_spool u8, and for a
-	 * withdrawal the vector of the writes that may be dropped and must_save u8; an answer. */
+	/* To the receiver's worker: partition u8, attempt varint, may_spool u8; an answer. */
 	WORKER_DIFF_BEGIN,
 	WORKER_DIFF_STEP,
 	/* The answer to each: partition u8, attempt varint, enum refusal u8. Unless it refuses:
-	 * enum diff_stage u8, the diff's id u64, a byte string for the spool, one with commands for
-	 * the operator's file, and what the stage says. */
+	 * enum diff_stage u8, the diff's id u64, a byte string for the spool, and what the stage says. */
 	WORKER_DIFF_STATUS,
 	/* To the worker: partition u8, the diff's id u64, enum spool_step u8, bytes. */
 	WORKER_SPOOL,
@@ -159,27 +158,12 @@ enum worker_message {
 	WORKER_SPOOLED,
 	/* From the worker, ahead of that or WORKER_VECTORS: each half-merged partition, as u8. */
 	WORKER_UNFINISHED,
-	/* To the worker, in DIFF_SAVING: partition u8, attempt varint. Answered by
-	 * WORKER_DIFF_STATUS. */
-	WORKER_DIFF_SAVE,
 
-	/* ---- a former primary's unsent writes (crdt/history.h) ---- */
+	/* ---- after a failover (crdt/term.h) ---- */
 	/* To the worker: partition u8, term varint. Adds it to the vector, by a delta. */
 	WORKER_TERM = 96,
-	/* To the former primary's worker: a number varint, a limit in bytes varint, and what
-	 * follows the number in PEER_UNSENT_ASK, with this shard's share of the room. */
-	WORKER_UNSENT_GET,
-	/* The answer: that number, enum unsent_extent u8, the writes to the asked partitions. */
-	WORKER_UNSENT,
-	/* To the primary's worker: the case's number varint, partition u8, enum unsent_extent u8,
-	 * enum stray_rule u8, the former primary's id varint and vector, and its writes without
-	 * their commands. A write's order is its number in gossip's list. */
-	WORKER_JUDGE,
-	/* The answer: that number, the partition u8, enum stray_finding u8, lacks_room u8 to
-	 * restore the rejected keys, a section with the order varint and is_void u8 of each
-	 * accepted write that conflicts; then a write for each new stray. The merge would discard a
-	 * *void* write. */
-	WORKER_JUDGED,
+	/* To the worker; no fields. It syncs its WAL, and goes on in a new file. */
+	WORKER_CLOSE_WAL,
 };
 
 enum poll_flag {

@@ -13,11 +13,6 @@
  * A partition with vector v already has the delta if vector_covers(v, span.last), and can apply it
  * if vector_includes(v, context); afterwards its vector is vector_add(v, span).
  *
- * A primary's delta may *forward* its merge of a former primary's state (ADR 219). The head then
- * ends with a *base*, the origin's vector before that merge, and the operations begin with what it
- * has merged. Its context is as of after the merge. A partition that includes only the base can
- * apply it too, and gains the whole context.
- *
  * The deltas of a large transaction travel in *pieces* (ADR 145). A piece has its delta's head,
  * so it is routed and ordered like one. In place of the operations it has
  *
@@ -61,8 +56,6 @@ struct delta {
 	struct span span;
 	enum delta_form form;
 	struct slice head;
-	struct slice base,
-		merged;          /* empty unless it forwards a merge; a piece has only the first */
 	struct slice ops;        /* of a piece: its part of the delta */
 	uint64_t length, offset; /* of a piece or stub */
 	struct vector context;
@@ -72,10 +65,6 @@ void delta_put_head(struct buf *out, unsigned partition, const struct span *span
 		    const struct vector *context);
 /* Returns false if the head is malformed. The operations are not checked. */
 bool delta_decode(struct slice bytes, struct delta *ret);
-/* Returns false if the delta forwards no merge. */
-bool delta_base(const struct delta *d, struct vector *ret);
-/* Returns true if a partition with that vector can apply the delta. */
-bool delta_follows(const struct delta *d, const struct vector *v);
 /* Appends a piece or stub as a byte string. */
 void delta_put_piece(struct buf *out, struct slice head, uint64_t length, uint64_t offset,
 		     struct slice part);

@@ -23,10 +23,8 @@ enum { DIFF_HEAD_BYTES_MAX = 64 };
 /* In place of may_spool in WORKER_DIFF_BEGIN: the diff is an earlier copy of the worker's own, and
  * begins in DIFF_COPYING (ADR 215). */
 enum { DIFF_OF_BASE = 2 };
-/* Likewise: there is no source. It begins in DIFF_SAVING, and saves every key (ADR 216). */
-enum { DIFF_OF_NOTHING = 3 };
 /* Likewise: the nodes compare no keys. It asks for the size, and goes on to DIFF_COPYING. */
-enum { DIFF_OF_COPY = 4 };
+enum { DIFF_OF_COPY = 3 };
 
 enum diff_stage {
 	DIFF_COMPARING, /* the status ends with the next query */
@@ -35,8 +33,6 @@ enum diff_stage {
 	/* The diff starts over as the source's copy (crdt/copy.h), which the worker takes by
 	 * WORKER_COPY_PUT. The status ends with the copy's id u64 and offset varint. */
 	DIFF_COPYING,
-	/* The copy has arrived, and the worker saves the keys in doubt, by WORKER_DIFF_SAVE. */
-	DIFF_SAVING,
 };
 
 /* The requests of WORKER_SPOOL, in their order. REFUSAL_GAP: the worker has no use for the file. */

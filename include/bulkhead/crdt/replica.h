@@ -16,13 +16,6 @@
 struct replica;
 struct round_host;
 struct shard;
-struct wal_view;
-
-/* This node's latest write to each partition, or 0, at the cut of the shard's last checkpoint. */
-struct wal_start {
-	uint64_t lsn; /* 0: not known */
-	uint64_t own_last[BH_PARTITIONS];
-};
 
 struct replica_config {
 	unsigned node_id; /* 1 … NODE_ID_MAX */
@@ -41,12 +34,6 @@ struct replica_config {
 	/* For state sync (crdt/copy.h); 0: the default. The size of a piece, at most PIECE_BYTES,
 	 * and how long a copy that was broken off waits to be continued. */
 	uint64_t piece_bytes, copy_keep_ms;
-	/* Visits the latest frames of the WAL, oldest first. Returns false, and visits none, while
-	 * it has to be called again later. May be NULL. */
-	bool (*read_wal)(void *context, bool (*visit)(void *arg, const struct wal_view *frame),
-			 void *arg);
-	void *context;
-	const struct wal_start *wal_start; /* may be NULL */
 };
 
 /* Starts recording, after recovery and after the WAL's sink is attached. Continues the epoch and

@@ -10,9 +10,6 @@
  * A worker stores `staged`, issues a full fence, and only then reads the highest sequence number in
  * use as its `bound`. The round's key is the highest bound. So a transaction that any worker ran
  * while it found the round undecided is below the key.
- *
- * A worker may fail to merge its share. In a *joint* round the others then roll theirs back, so
- * each waits for all before it commits. A former primary's transactions are merged so (ADR 192).
  */
 #ifndef BULKHEAD_CRDT_ROUND_H
 #define BULKHEAD_CRDT_ROUND_H
@@ -21,7 +18,6 @@
 #include "bulkhead/ipc/shardpage.h"
 
 struct replica;
-struct shard;
 
 static inline void wire_put_cut_id(struct buf *out, struct cut_id cut)
 {
@@ -35,12 +31,10 @@ static inline struct cut_id wire_cut_id(struct wire *in)
 	return (struct cut_id){ term, wire_u64(in) };
 }
 
-enum round_flag { ROUND_CLOSES = 1, ROUND_IS_JOINT = 2 };
-
 /* The fields of WORKER_ROUND that precede its items. */
 struct round_head {
 	uint64_t number, verifies;
-	bool closes, is_joint;
+	bool closes;
 	struct cut_id cut;
 	uint64_t leads;
 };
@@ -49,7 +43,7 @@ static inline void round_put_head(struct buf *out, const struct round_head *head
 {
 	wire_put_u64(out, head->number);
 	wire_put_u64(out, head->verifies);
-	wire_put_u8(out, (head->closes ? ROUND_CLOSES : 0) | (head->is_joint ? ROUND_IS_JOINT : 0));
+	wire_put_u8(out, head->closes);
 	wire_put_cut_id(out, head->cut);
 	wire_put_u64(out, head->leads);
 }
@@ -59,9 +53,6 @@ struct round_host {
 	const struct shardpage *pages[BH_SHARDS_MAX];
 	/* Returns a number that no cross-shard transaction's sequence number exceeds. */
 	uint64_t (*bound)(void *context);
-	/* Only for joint rounds. The second wakes the other workers, and blocks until `is_over`. */
-	bool (*is_dead)(const struct shardpage *page);
-	void (*await)(void *context, bool (*is_over)(const void *arg), const void *arg);
 	void *context;
 };
 
@@ -76,8 +67,5 @@ enum round_state round_check(const struct replica *r, uint64_t *ret_key);
 /* Finishes a decided round, at its point. Appends the answers for gossip. `progress` is called
  * before each merge, and may be NULL. */
 void round_apply(struct replica *r, struct buf *out, void (*progress)(void *context));
-/* For a successor, before it rolls anything back. Returns true if the open transaction is its share
- * of a joint round that the others commit. */
-bool round_recover(struct shard *sh, const struct round_host *host);
 
 #endif

@@ -308,8 +308,8 @@ struct control_cluster {
 	uint32_t is_first, result; /* enum mesh_result */
 };
 
-/* A piece of a file with rejected writes (mesh/unsent.h). The answer to each has the offset of the
- * next, and comes for the last one when the file is durable. Offset 0 asks to begin again later. */
+/* A piece of a request of mesh/unsent.h. The answer to each has the offset of the next, and comes
+ * for the last one when the links are durable. Offset 0 asks to begin again later. */
 struct control_unsent {
 	uint64_t number, offset, total;
 };

@@ -72,18 +72,14 @@ bool rollback_file_is_in_use(void);
 
 /* ---- cluster/unsent_files.c ---- */
 
-/* DIR/unsent/: a former primary's transactions that were not applied (mesh/unsent.h). Only the
- * operator removes these files. */
+/* DIR/unsent/: the writes that this node has dropped for its primary's copy (ipc/unsent.h). */
 
-#define UNSENT_DIR "unsent"
-
-/* Counts the files. Before the event loop runs. */
+/* Counts what is there. Before the event loop runs. */
 void unsent_files_open(const struct node *node);
-/* Handles CONTROL_UNSENT. One with a total of 0 asks for the files' tags from that offset on. Some
- * follow the answer, which has the next offset, or 0 after the last. */
+/* Handles CONTROL_UNSENT. */
 void unsent_files_take(const struct node *node, const struct role_status *from,
 		       const struct control_message *msg);
-/* Counts the files again now and then, while there are any. */
+/* Has new links exported, and counts again now and then while there is anything. */
 void unsent_files_tick(const struct node *node);
 void unsent_files_check_health(const struct node *node, struct health *h);
 

@@ -13,8 +13,9 @@
 /* The sender's recovery count starts at (its newest version - PEER_VERSION_OLDEST) << this. */
 enum { PEER_HELLO_VERSION_SHIFT = 56 };
 /* Added to that count: the features that every peer must have. Release 0.4.0 is the first to set
- * all these bits, and uses a feature only if its peer sets the bit too. */
-#define PEER_HELLO_REQUIRED (0x1f117ull << 39)
+ * all these bits, and uses a feature only if its peer sets the bit too. Bits 39 and 43 must stay
+ * clear, or that release would send the messages with which it merges a former primary's writes. */
+#define PEER_HELLO_REQUIRED (0x1f106ull << 39)
 /* Likewise if its answers to PEER_DIFF_QUERY report the keys that lose their last element. */
 #define PEER_HELLO_REMOVALS (1ull << 42)
 
@@ -167,29 +168,10 @@ enum peer_type {
 	/* A query of crdt/diff.h, and its answer. */
 	PEER_DIFF_QUERY = 80,
 	PEER_DIFF_ANSWER,
-	/* See crdt/history.h. A number varint; the bytes of commands that the
-	 * sender has room for, varint; the order and sequence varint from which on writes get their
-	 * commands; then partition u8, enum unsent_question u8 and vector for each that the
-	 * sender holds. */
-	PEER_UNSENT_ASK = 96,
-	/* That number, enum unsent_extent u8, and the unsent writes to the asked partitions. */
-	PEER_UNSENT,
 	/* See src/mesh/state/whole.h. No fields; one at a time. */
-	PEER_PARTS_ASK,
+	PEER_PARTS_ASK = 98,
 	/* Flags u8; then partition u8 and vector for each whose parts have changed. */
 	PEER_PARTS,
-	/* Partition u8, vector and must_save u8 for each whose unsent writes the receiver is to
-	 * drop. With must_save, the texts may lack some. */
-	PEER_UNSENT_SAVED = 104,
-	/* To the late node (src/mesh/sync/late/keeper.c): the number of PEER_UNSENT_ASK, and the
-	 * set of the late partitions. */
-	PEER_UNSENT_RECALL,
-	/* That number, is_last u8, and tags of its files as u64 (mesh/unsent.h). */
-	PEER_UNSENT_TAGS,
-	/* To the late node: that number, is_last u8, and a piece of a text to be saved. */
-	PEER_UNSENT_TEXT,
-	/* That number, and is_saved u8. Otherwise another primary has recalled the tags since. */
-	PEER_UNSENT_KEPT,
 };
 
 /* Holding published messages for a node that reshards (src/mesh/sync/messages.c). */

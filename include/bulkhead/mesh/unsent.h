@@ -1,5 +1,12 @@
-/* The transactions of this node that a later primary has rejected (ADR 159, 214), as RESP commands.
- * The mesh does no I/O, so its driver saves them. Nothing of this node is merged meanwhile.
+/* How a node saves writes that it is about to drop (ADR 248). The mesh does no I/O, so its driver
+ * has the shards' checkpoints and WAL files linked into a directory, with a *request*:
+ *
+ *   request:  epoch varint | an entry for each partition
+ *   entry:    partition u8 | digest u64 | the primary's vector as a byte string
+ *
+ * The unsent writes are those that the primary's vector lacks. The digest names them, so that they
+ * are not saved twice after a crash. An entry without a vector has the digest 0: no vector tells
+ * which writes are at risk, so all of the partition has to be kept (ADR 216).
  */
 #ifndef BULKHEAD_MESH_UNSENT_H
 #define BULKHEAD_MESH_UNSENT_H
@@ -8,40 +15,38 @@
 
 struct mesh;
 
-/* A text may begin with an ECHO of this, followed by hexadecimal tags: first one for the term of
- * each late partition, and then one for each rejected write. Its file is then *pending*. */
-#define UNSENT_TAGS_PREFIX "saved writes:"
-enum { UNSENT_TAG_DIGITS = 16 };
-#define UNSENT_TEXT_BYTES_MAX (2ull << 30)
-#define UNSENT_TAG_OF_TERM (1ull << 63)
-#define UNSENT_TAG_LEADS (1ull << 62) /* only in a request */
+#define UNSENT_REQUEST_BYTES_MAX (4ull << 20)
 
-static inline uint64_t unsent_term_tag(unsigned partition, uint64_t term)
+struct unsent_entry {
+	unsigned partition;
+	uint64_t digest;
+	struct slice history;
+};
+
+static inline void unsent_entry_put(struct buf *out, const struct unsent_entry *e)
 {
-	return UNSENT_TAG_OF_TERM | (uint64_t)partition << 48 | term;
+	wire_put_u8(out, e->partition);
+	wire_put_u64(out, e->digest);
+	wire_put_bytes(out, e->history);
 }
 
-static inline unsigned unsent_tag_partition(uint64_t term_tag)
+/* Returns false at the end, or with `in` marked as malformed. */
+static inline bool unsent_entry_next(struct wire *in, struct unsent_entry *ret)
 {
-	return (uint8_t)(term_tag >> 48);
+	if (in->left == 0)
+		return false;
+	ret->partition = wire_u8(in);
+	ret->digest = wire_u64(in);
+	ret->history = wire_bytes(in);
+	return !in->is_bad;
 }
 
-/* Says that the driver saves them. Before the first step. Otherwise nothing can be rejected, and
- * unsent writes merge as concurrent ones. */
-void mesh_unsent_attach(struct mesh *m);
-/* Returns the number of the text that waits to be saved, or 0. *ret lasts until the next step. */
-uint64_t mesh_unsent_text(const struct mesh *m, struct slice *ret);
-/* That text is durable. */
+/* Returns the number of the request that waits for the driver, or 0. The WALs are durable up to its
+ * writes. *ret lasts until the next step. */
+uint64_t mesh_unsent_request(const struct mesh *m, struct slice *ret);
+/* The links of that request are durable. */
 void mesh_unsent_saved(struct mesh *m, uint64_t number);
-/* Returns the number of a request for tags, or 0. The driver passes them as uint64_t, in any number
- * of pieces, once the texts that it has taken are saved.
- *
- * Without *ret_terms, these are the tags of all pending files, and of the latest released ones.
- * Otherwise that has tags of the partitions' present terms, and one tag in the answer says that a
- * file is still pending. The driver first *releases* each file for a replay if all its terms have
- * changed. If a node is to lead with one of them, it sets the file aside. */
-uint64_t mesh_unsent_wants_tags(const struct mesh *m, struct slice *ret_terms);
-void mesh_unsent_recall(struct mesh *m, uint64_t number, struct slice tags, bool is_last);
+
 /* Returns when the latest term of any partition began, by the wall clock; or 0 unless `writers` is
  * `primary` outside strong mode. It orders the changes of definitions (ADR 187). */
 uint64_t mesh_term_ms(const struct mesh *m);

@@ -41,19 +41,6 @@ unsigned rdb_value_version(const struct entry *e);
 /* Writes the payload of DUMP to the empty `out`: the value, that version and a checksum. */
 void rdb_payload_write(struct buf *out, const struct entry *e);
 
-/* How far a payload has been written. It starts as zeros. */
-struct rdb_cursor {
-	uint64_t written, crc;
-	uint64_t part, offset; /* private to the type */
-};
-
-/* Returns true if the next function can write the value. */
-bool rdb_payload_has_pieces(const struct entry *e);
-/* Writes the payload's next piece, of about so many bytes, to the empty `out`. Returns true after
- * the last. The payload is valid only if the value has not changed meanwhile. */
-bool rdb_payload_write_piece(struct buf *out, const struct entry *e, struct rdb_cursor *at,
-			     uint64_t bytes);
-
 /* Where a value is read to. */
 struct rdb_target {
 	struct shard *sh;

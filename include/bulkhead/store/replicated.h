@@ -109,14 +109,6 @@ static inline bool effect_is_hidden(const struct effect *e)
 	       (e->db >= BH_DBS && e->db != EFFECT_ALL_DBS);
 }
 
-/* Returns true for the first effect of a mark in the WAL (crdt/history/marks.c). */
-static inline bool effect_is_mark(const struct effect *e)
-{
-	return e->kind == EFFECT_STRING_SET && e->db >= BH_DBS && e->db < ALL_DBS &&
-	       e->db == hidden_db(visible_db(e->db), HIDDEN_PATCHES) &&
-	       e->key_len >= DERIVED_SUFFIX_BYTES;
-}
-
 /* Bits of keyspace_root.membership; 0 on a standalone shard. Part of files. */
 enum membership {
 	MEMBERSHIP_BEGUN = 1,          /* writes get dots */
@@ -194,8 +186,6 @@ struct value_transfer {
 	struct entry *value, *overwritten; /* the second may be NULL */
 };
 
-struct intent;
-
 /* Tells src/crdt what effects alone do not. */
 struct write_recorder {
 	/* The next effect depends on the present state of the key `e` (NULL: absent), or of its
@@ -220,13 +210,6 @@ struct write_recorder {
 	/* Does the transfer and returns the new entry, if peers can repeat it with their own copy
 	 * of the value. Otherwise returns NULL, and may have removed and cleared `overwritten`. */
 	struct entry *(*transfer)(struct shard *sh, struct value_transfer *t);
-	/* See store/intent.h. */
-	bool (*wants_intents)(const struct shard *sh);
-	void (*intended)(struct shard *sh, unsigned db, const struct key *k,
-			 const struct intent *intent);
-	void (*replaces_nothing)(struct shard *sh, unsigned db, const struct key *k);
-	void (*ends_request)(struct shard *sh, unsigned number);
-	void (*appended)(struct shard *sh, unsigned db, const struct key *k, uint64_t offset);
 };
 
 /* Returns true if writes are now recorded: they are a client's, not a merge's or metadata. */

@@ -4,9 +4,7 @@
 #include "exec/handlers.h"
 
 #include "bulkhead/base/panic.h"
-#include "bulkhead/store/intent.h"
 #include "exec/exec-local.h"
-#include "exec/intents.h"
 
 _Static_assert((int)COMMAND__COUNT <= (int)BH_COMMANDS_MAX,
 	       "every row has its counters in the shared pages");
@@ -30,18 +28,9 @@ static command_fn handlers[COMMAND__COUNT] = {
 };
 /* clang-format on */
 
-static void run_with_intent(struct exec *x)
-{
-	handlers[x->cmd->id](x);
-	if (intent_is_wanted(x->sh) && !x->is_error && !x->is_aborted)
-		intent_declarers[x->cmd->id](x);
-}
-
 command_fn command_handler(uint16_t id)
 {
-	if (id >= COMMAND__COUNT || handlers[id] == NULL)
-		return NULL;
-	return intent_declarers[id] != NULL ? run_with_intent : handlers[id];
+	return id < COMMAND__COUNT ? handlers[id] : NULL;
 }
 
 void command_set_handler(uint16_t id, command_fn fn)

@@ -11,7 +11,6 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/rdb/rdb.h"
 #include "bulkhead/resp/writer.h"
-#include "bulkhead/store/intent.h"
 #include "exec/exec-local.h"
 #include "exec/handlers.h"
 #include "generic/unwritten.h"
@@ -132,7 +131,6 @@ static void store(struct exec *x, const struct restore *r, const struct key *k,
 	struct entry *old = exec_lookup_write(x, k);
 	const int old_type = notify_type_of(old);
 	const uint64_t unwritten = arena_unwritten_bytes(x->sh);
-	intent_replace(x->sh, x->db, k, old);
 	if (old)
 		mut_key_remove(x->sh, x->db, k, old, REMOVE_OVERWRITTEN);
 	x->sh->post.is_replacing = false; /* to Redis it is a new key */

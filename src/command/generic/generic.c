@@ -2,7 +2,6 @@
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/resp/writer.h"
-#include "bulkhead/store/intent.h"
 #include "exec/exec-local.h"
 #include "exec/handlers.h"
 #include "generic/scope.h"
@@ -67,13 +66,13 @@ static void remove_keys(struct exec *x)
 		if (is_by_shard && !exec_is_own(x, &k))
 			continue;
 		struct entry *e = exec_lookup_write(x, &k);
-		if (!e && (exec_is_own(x, &k) || x->is_foreign || !intent_is_wanted(x->sh)))
+		if (!e)
 			continue;
 		if (exec_is_own(x, &k))
 			mut_key_remove(x->sh, x->db, &k, e, REMOVE_DELETED);
 		else if (!remove_foreign(x, &k))
 			return;
-		removed += e != NULL;
+		removed++;
 	}
 	if (!is_by_shard || count_by_shard(x, &removed))
 		resp_write_int(x->reply, removed);

@@ -4,7 +4,6 @@
  * refer to another's state, so a move between partitions still writes the value to the WAL.
  */
 #include "bulkhead/resp/writer.h"
-#include "bulkhead/store/intent.h"
 #include "bulkhead/store/replicated.h"
 #include "bulkhead/store/value.h"
 #include "exec/exec-local.h"
@@ -38,8 +37,6 @@ static void error_same(struct exec *x)
 /* Returns the new entry. */
 static struct entry *transfer(struct shard *sh, struct value_transfer t)
 {
-	if (entry_type(t.value) != TYPE_STRING)
-		intent_replace(sh, t.to_db, t.to, t.overwritten);
 	struct entry *e =
 		replicated_is_recording(sh) ? sh->recording.recorder->transfer(sh, &t) : NULL;
 	if (e != NULL)
@@ -56,8 +53,6 @@ static bool rename_foreign(struct exec *x, const struct key *from, const struct 
 	const struct arg remove[] = { arg_of_text("shard_renamed"), exec_key_arg(from) };
 	if (!exec_may_store(x, exec_value_bytes(x, e, COPY_SAMPLES), 0))
 		return false;
-	if (entry_type(e) != TYPE_STRING)
-		intent_replace(x->sh, x->db, to, old);
 	carry_use(x, e, mut_value_copy(x->sh, e, x->db, to, old));
 	return exec_ship(x, from, COMMAND_shard_renamed, 2, remove, NULL);
 }

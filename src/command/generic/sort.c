@@ -16,7 +16,6 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/num.h"
 #include "bulkhead/resp/writer.h"
-#include "bulkhead/store/intent.h"
 #include "exec/handlers.h"
 #include "types/list/store/mutate_list.h"
 #include "types/set/store/set.h"
@@ -333,7 +332,6 @@ static void replace_target(struct exec *x, const struct sort *s, const struct te
 	struct list_edit ed;
 	exec_key(x, s->target, &k);
 	struct entry *old = exec_lookup_write(x, &k);
-	intent_replace(x->sh, x->db, &k, old);
 	if (n > 0)
 		notify_overwritten(x->sh, x->db, &k, notify_type_of(old), TYPE_LIST);
 	if (old != NULL)

@@ -3,7 +3,7 @@
  * removes it.
  *
  * Invariant: clients and peers see nothing of a copy before the one transaction that adopts it with
- * its vector, and by then it has every write that the partition had.
+ * its vector. By then it has every write that the partition had, unless it is to replace that.
  */
 #include "copy/receiver.h"
 
@@ -21,12 +21,13 @@
 #include "copy/replacement.h"
 #include "diff/apply.h"
 #include "diff/compare.h"
-#include "history/ruling.h"
+#include "merge/drop.h"
 #include "merge/merge.h"
 #include "merge/staged.h"
 #include "merge/transact.h"
 #include "object/dirty.h"
 #include "object/size.h"
+#include "round-local.h"
 
 struct receiver {
 	unsigned partition;
@@ -36,6 +37,7 @@ struct receiver {
 	struct buf bytes;  /* not yet stored */
 	uint32_t crc;      /* of the block before them */
 	struct cut_id cut; /* of the shard, when the last piece arrived */
+	bool replaces;     /* as decided then */
 	struct vector theirs;
 	struct rebase rebase;
 };
@@ -56,9 +58,14 @@ static void count_growth(struct replica *r, unsigned partition, uint64_t data_by
 	set_staged_bytes(r, partition, sum > data_bytes_before ? sum - data_bytes_before : 0);
 }
 
-static bool replaces(const struct replica *r)
+static bool always_replaces(const struct replica *r)
 {
 	return r->config.is_strong && !FAULT_BREAKS("strong.void");
+}
+
+static bool replaces(const struct replica *r, unsigned partition)
+{
+	return always_replaces(r) || drop_has_permit(r, partition);
 }
 
 static enum refusal clear(struct replica *r, void *arg)
@@ -96,7 +103,7 @@ static enum refusal discard(struct replica *r, unsigned partition)
 /* In strong mode a complete copy waits for all others of its cut, which can take any time. */
 static bool has_expired(const struct replica *r, const struct receiver *c)
 {
-	if (replaces(r) && c->stage == COPY_READY && !cut_precedes(c->cut, r->sh->page->cut))
+	if (always_replaces(r) && c->stage == COPY_READY && !cut_precedes(c->cut, r->sh->page->cut))
 		return false;
 	return r->sh->now_ms > c->used_ms + r->config.copy_keep_ms;
 }
@@ -219,15 +226,17 @@ static enum refusal put(struct replica *r, const struct piece *piece)
 		return REFUSAL_NONE;
 	if (c->bytes.len > 0) /* the stream ends within a block */
 		return REFUSAL_MALFORMED;
-	refusal = replaces(r) ? REFUSAL_NONE : merge_check_vector(r, c->partition, &piece->vector);
+	if (!always_replaces(r))
+		refusal = merge_check_vector(r, c->partition, &piece->vector);
 	if (refusal != REFUSAL_NONE)
 		return refusal;
 	buf_free(&c->bytes);
 	vector_copy(&c->theirs, &piece->vector);
 	c->cut = r->sh->page->cut;
-	if (!replaces(r))
+	c->replaces = replaces(r, c->partition);
+	if (!c->replaces)
 		rebase_init(r, &c->rebase, c->partition, &c->theirs);
-	c->stage = replaces(r) || rebase_is_done(r, &c->rebase) ? COPY_READY : COPY_MERGING;
+	c->stage = c->replaces || rebase_is_done(r, &c->rebase) ? COPY_READY : COPY_MERGING;
 	return REFUSAL_NONE;
 }
 
@@ -238,7 +247,7 @@ static enum refusal step(struct replica *r, struct receiver *c)
 	if (c == NULL || c->stage == COPY_RECEIVING)
 		return REFUSAL_GAP;
 	c->used_ms = r->sh->now_ms;
-	if (replaces(r))
+	if (c->replaces)
 		return REFUSAL_NONE;
 	const uint64_t before = memory_data_bytes(r->sh);
 	enum refusal refusal = rebase_step(r, &c->rebase);
@@ -252,7 +261,7 @@ static enum refusal adopt(struct replica *r, void *arg)
 {
 	const struct receiver *c = arg;
 	BH_ASSERT(c->stage == COPY_READY && c->bytes.len == 0);
-	BH_ASSERT(replaces(r) || FAULT_BREAKS("copy.own_writes") ||
+	BH_ASSERT(c->replaces || FAULT_BREAKS("copy.own_writes") ||
 		  vector_includes(&c->rebase.reached, replicated_vector(r->sh, c->partition)));
 	if (!merge_add_vector(r, c->partition, &c->theirs))
 		return REFUSAL_EPOCHS;
@@ -266,7 +275,7 @@ static enum refusal adopt(struct replica *r, void *arg)
 static enum refusal replace_by_copy(struct replica *r, void *arg)
 {
 	const struct receiver *c = arg;
-	replacement_begin(r, c->partition, &c->theirs);
+	drop_partition(r, c->partition, &c->theirs);
 	return adopt(r, arg);
 }
 
@@ -281,7 +290,7 @@ static enum refusal replace_by_state(struct replica *r, void *arg)
 	const struct whole_state *s = arg;
 	const unsigned partition = s->bytes.ptr[0];
 	const size_t events = notify_mark(r->sh);
-	replacement_begin(r, partition, s->theirs);
+	drop_partition(r, partition, s->theirs);
 	staged_flush(r->sh, partition, EFFECT_ALL_DBS);
 	mut_partition_adopt(r->sh, partition);
 	const enum refusal refusal = merge_load_state(r, s->bytes);
@@ -313,6 +322,21 @@ static enum refusal replace(struct replica *r, struct slice state)
 	return refusal;
 }
 
+/* Outside strong mode. In causal mode, the new writes may depend on others that have not arrived. */
+static enum refusal replace_with_permit(struct replica *r, unsigned partition, struct slice state)
+{
+	if (!drop_is_permitted(r, partition, &r->receivers[partition]->theirs)) {
+		receiver_cancel(r, partition);
+		return REFUSAL_GAP;
+	}
+	round_note_drop(r);
+	const enum refusal refusal = replace(r, state);
+	if (refusal == REFUSAL_NONE)
+		set_staged_bytes(r, partition, 0);
+	drop_revoke(r, partition);
+	return refusal;
+}
+
 /* An adoption frees the old data, so it is the way out of a shortage. */
 enum refusal receiver_foresee(const struct replica *r, struct slice state, enum refusal pressure)
 {
@@ -320,22 +344,16 @@ enum refusal receiver_foresee(const struct replica *r, struct slice state, enum 
 	struct vector theirs;
 	const unsigned partition = wire_u8(&in);
 	const struct receiver *c = r->receivers[partition];
-	if (!replaces(r) || !wire_vector(&in, &theirs) || in.left != sizeof(uint64_t))
+	if (!replaces(r, partition) || !wire_vector(&in, &theirs) || in.left != sizeof(uint64_t))
 		return pressure;
 	if (c == NULL || c->stage != COPY_READY || c->id != wire_u64(&in))
 		return REFUSAL_GAP;
 	return pressure == REFUSAL_MEMORY ? REFUSAL_NONE : pressure;
 }
 
-enum refusal receiver_complete(struct replica *r, unsigned partition)
-{
-	struct receiver *c = r->receivers[partition];
-	return c != NULL && c->stage == COPY_READY ? rebase_finish(r, &c->rebase) : REFUSAL_NONE;
-}
-
 enum refusal receiver_merge_state(struct replica *r, struct slice state)
 {
-	if (replaces(r))
+	if (always_replaces(r))
 		return replace(r, state);
 	struct wire in = wire_of(state);
 	struct vector theirs;
@@ -343,6 +361,8 @@ enum refusal receiver_merge_state(struct replica *r, struct slice state)
 	if (!wire_vector(&in, &theirs) || in.left != sizeof(uint64_t))
 		return replica_merge_state(r, state);
 	struct receiver *c = r->receivers[partition];
+	if (c != NULL && c->replaces)
+		return replace_with_permit(r, partition, state);
 	/* The writes have arrived by another way, so the copy adds nothing. */
 	if (vector_includes(replicated_vector(r->sh, partition), &theirs)) {
 		receiver_cancel(r, partition);
@@ -358,9 +378,7 @@ enum refusal receiver_merge_state(struct replica *r, struct slice state)
 	if (refusal == REFUSAL_NONE)
 		refusal = rebase_finish(r, &c->rebase);
 	if (refusal == REFUSAL_NONE)
-		refusal =
-			ruling_transact(r, (struct state_merge){ partition, &c->theirs, adopt, c,
-								 .forward.form = FORWARD_NOTHING });
+		refusal = replica_transact(r, adopt, c);
 	if (refusal == REFUSAL_NONE)
 		set_staged_bytes(r, partition, 0);
 	receiver_cancel(r, partition);
@@ -386,7 +404,8 @@ static uint64_t crowded_bytes(const struct replica *r, unsigned partition, bool 
 	const uint64_t old = is_asked ? size_estimate(r, partition) : 0;
 	const uint64_t size = old > staged ? old : staged;
 	/* Merging such a value into the copy takes its state, the result and a WAL frame. */
-	const uint64_t whole = is_asked && !replaces(r) ? 3 * size_largest_whole(r, partition) : 0;
+	const uint64_t whole =
+		is_asked && !replaces(r, partition) ? 3 * size_largest_whole(r, partition) : 0;
 	const uint64_t needed = size - staged + whole + 2 * PIECE_GROWTH * r->config.piece_bytes;
 	bool is_short = limit != 0 &&
 			(refusal == REFUSAL_MEMORY || memory_data_bytes(r->sh) + needed > limit);
@@ -398,7 +417,7 @@ static uint64_t crowded_bytes(const struct replica *r, unsigned partition, bool 
 static bool must_give_up(const struct replica *r, const struct receiver *c)
 {
 	const uint64_t large = r->sh->node_part_bytes * r->config.shards / COPY_LARGE_SHARE;
-	return !replaces(r) && c != NULL && c->stage == COPY_RECEIVING &&
+	return !always_replaces(r) && c != NULL && c->stage == COPY_RECEIVING &&
 	       r->staged_bytes[c->partition] > large && size_estimate(r, c->partition) > large;
 }
 
@@ -422,6 +441,15 @@ static void put_status(struct replica *r, const struct piece *request, enum refu
 	wire_end_section(out, section);
 }
 
+/* Each attempt begins with WORKER_COPY_ASK, so a permit lasts for one attempt. */
+static void read_permit(struct replica *r, unsigned partition, struct wire *in)
+{
+	struct vector saved, history;
+	drop_revoke(r, partition);
+	if (in->left > 0 && wire_vector(in, &saved) && wire_vector(in, &history))
+		drop_grant(r, partition, &saved, &history);
+}
+
 void receiver_serve(struct replica *r, enum worker_message type, struct wire *in,
 		    enum refusal pressure, struct buf *out)
 {
@@ -434,6 +462,8 @@ void receiver_serve(struct replica *r, enum worker_message type, struct wire *in
 	}
 	if (!wire_require(in, replica_owns(r, piece.partition)))
 		return;
+	if (type == WORKER_COPY_ASK)
+		read_permit(r, piece.partition, in);
 	enum refusal refusal = replica_can_copy(r) ? pressure : REFUSAL_GAP;
 	if (refusal == REFUSAL_NONE && type == WORKER_COPY_PUT)
 		refusal = put(r, &piece);

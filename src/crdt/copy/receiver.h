@@ -8,8 +8,6 @@ void receiver_serve(struct replica *r, enum worker_message type, struct wire *in
 		    enum refusal pressure, struct buf *out);
 /* Like replica_merge_state(), but a state that names a copy adopts that, or merges that diff. */
 enum refusal receiver_merge_state(struct replica *r, struct slice state);
-/* Gives a copy that is ready the partition's latest writes, as its adoption would. */
-enum refusal receiver_complete(struct replica *r, unsigned partition);
 /* Forgets a partition's copy. receiver_maintain() removes its data. */
 void receiver_cancel(struct replica *r, unsigned partition);
 /* Removes copies that are idle, or that a predecessor has left. */

@@ -2,11 +2,9 @@
 
 #include "bulkhead/crdt/backlog.h"
 #include "bulkhead/store/arena.h"
-#include "bulkhead/store/tracking.h"
 #include "copy/source.h"
-#include "merge/record.h"
+#include "merge/drop.h"
 #include "merge/transact.h"
-#include "object/dirty.h"
 #include "replica-local.h"
 
 void replacement_prepare(struct replica *r, struct slice state)
@@ -20,24 +18,10 @@ void replacement_prepare(struct replica *r, struct slice state)
 		backlog_reset(r->sh, r->config.backlog_bytes);
 }
 
-void replacement_begin(struct replica *r, unsigned partition, const struct vector *theirs)
-{
-	const struct vector *ours = replicated_vector(r->sh, partition);
-	const bool had_writes = ours->count > 0;
-	audit_cancel(r, partition);
-	r->sh->tx.fixed_stamp = tx_stamp(r->sh);
-	if (!vector_includes(theirs, ours))
-		record_end_epoch(r, partition);
-	mut_partition_drop(r->sh, partition);
-	if (had_writes)
-		tracking_flushed(r->sh);
-	r->is_reported[partition] = false;
-}
-
 static enum refusal vacate(struct replica *r, void *arg)
 {
 	static const struct vector none;
-	replacement_begin(r, *(const unsigned *)arg, &none);
+	drop_partition(r, *(const unsigned *)arg, &none);
 	return REFUSAL_NONE;
 }
 

@@ -11,7 +11,6 @@
 #include "bulkhead/base/scratch.h"
 #include "bulkhead/crdt/copy.h"
 #include "bulkhead/log/checkpoint.h"
-#include "diff/doubt.h"
 #include "object/size.h"
 
 enum {
@@ -167,62 +166,6 @@ void source_serve_end(struct replica *r, struct wire *in)
 	struct source **place = find(r, partition, (unsigned)wire_varint(in));
 	if (place != NULL)
 		end(place);
-}
-
-static enum refusal save_piece(struct replica *r, struct comparison *c)
-{
-	const struct request q = { .partition = c->partition, .node_id = r->config.node_id };
-	const uint64_t piece = r->config.piece_bytes;
-	struct source **place = find(r, q.partition, q.node_id);
-	if (c->copy.id == 0) {
-		if (place != NULL)
-			end(place);
-		place = begin(r, &q);
-		c->copy.id = place != NULL ? (*place)->id : 0;
-	}
-	struct source *s = place != NULL ? *place : NULL;
-	if (s == NULL || s->id != c->copy.id)
-		return REFUSAL_GAP;
-	if (c->doubts.dumped.len > 0)
-		doubt_dump_piece(r, c);
-	else if (checkpoint_step(s->checkpoint, 0, piece, piece, &s->bytes) != CHECKPOINT_GOES_ON)
-		return REFUSAL_GAP;
-	s->used_ms = r->sh->now_ms;
-	enum refusal refusal = REFUSAL_NONE;
-	struct checkpoint_block block;
-	for (struct wire in = wire_of(slice_of_buf(&s->bytes));
-	     in.left > 0 && refusal == REFUSAL_NONE; (void)wire_take(&in, block.used)) {
-		const enum checkpoint_read found =
-			checkpoint_find_block(in.at, in.left, c->copy.crc, &block);
-		BH_ASSERT(found == CHECKPOINT_READ);
-		c->copy.crc = block.crc;
-		refusal = doubt_note_ours(r, c, (struct slice){ block.records, block.bytes });
-	}
-	buf_free(&s->bytes);
-	c->doubts.is_complete = checkpoint_is_copied(s->checkpoint) && c->doubts.dumped.len == 0;
-	if (c->doubts.is_complete || refusal != REFUSAL_NONE)
-		end(place);
-	return refusal;
-}
-
-/* Gossip asks only when the earlier texts are durable. */
-void source_serve_save(struct replica *r, struct wire *in, struct buf *out)
-{
-	const unsigned partition = wire_u8(in);
-	const uint64_t attempt = wire_varint(in);
-	if (!wire_require(in, replica_owns(r, partition)))
-		return;
-	struct comparison *c = r->comparisons[partition];
-	enum refusal refusal = REFUSAL_NONE;
-	if (c == NULL || c->attempt != attempt || c->stage != DIFF_SAVING)
-		refusal = REFUSAL_GAP;
-	else if (c->doubts.is_complete)
-		c->stage = DIFF_SPOOLED;
-	else if (c->doubts.has_all_keys)
-		refusal = doubt_note_all(r, c);
-	else
-		refusal = save_piece(r, c);
-	compare_put_status(r, partition, attempt, refusal, (struct slice){ 0 }, out);
 }
 
 void source_cancel(struct replica *r, unsigned partition)

@@ -7,8 +7,6 @@
  * sent as one state. */
 bool source_serve_get(struct replica *r, struct wire *in, struct buf *out);
 void source_serve_end(struct replica *r, struct wire *in);
-/* Answers WORKER_DIFF_SAVE, with a piece of a copy that this node makes for itself. */
-void source_serve_save(struct replica *r, struct wire *in, struct buf *out);
 /* Ends the copies of a partition. */
 void source_cancel(struct replica *r, unsigned partition);
 /* Ends the copies that nobody has asked for in a while. */

@@ -14,8 +14,8 @@
 #include "diff/unfinished.h"
 #include "diff/unit.h"
 #include "diff/whole.h"
-#include "history/ruling.h"
 #include "merge/merge.h"
+#include "merge/transact.h"
 #include "object/dirty.h"
 
 /* Any other state replaces what it removes, and Redis replicas must not see the key in between.
@@ -103,23 +103,13 @@ static enum refusal merge_held(struct replica *r, void *arg)
 	return refusal != REFUSAL_NONE ? refusal : diff_finish(r, c->partition, &c->theirs);
 }
 
-static enum refusal transact_held(struct replica *r, struct comparison *c)
-{
-	/* The replicas lack what an unfinished merge has changed, and the diff leaves that out. */
-	const struct forward forward = { r->is_unfinished[c->partition] ? FORWARD_NOTHING
-									: FORWARD_DIFF,
-					 slice_of_buf(&c->diff), slice_of_buf(&c->restarts) };
-	return ruling_transact(r, (struct state_merge){ c->partition, &c->theirs, merge_held, c,
-							forward });
-}
-
 enum refusal diff_merge_held(struct replica *r, unsigned partition, uint64_t id)
 {
 	const struct comparison *c = compare_find(r, partition, id, DIFF_HELD);
 	enum refusal refusal =
 		c != NULL ? merge_check_vector(r, partition, &c->theirs) : REFUSAL_GAP;
 	if (refusal == REFUSAL_NONE)
-		refusal = transact_held(r, r->comparisons[partition]);
+		refusal = replica_transact(r, merge_held, r->comparisons[partition]);
 	compare_cancel(r, partition);
 	if (r->is_unfinished[partition])
 		unfinished_refresh(r);

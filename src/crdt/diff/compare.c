@@ -25,11 +25,10 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/base/spill.h"
 #include "bulkhead/store/memory.h"
-#include "diff/doubt.h"
 #include "diff/unit.h"
 #include "diff/whole.h"
 #include "diff/written.h"
-#include "history/forward.h"
+#include "merge/drop.h"
 #include "merge/merge.h"
 #include "merge/transact.h"
 #include "object/scratch.h"
@@ -55,10 +54,6 @@ void compare_cancel(struct replica *r, unsigned partition)
 	buf_free(&c->diff);
 	buf_free(&c->restarts);
 	buf_free(&c->copy.bytes);
-	buf_free(&c->doubts.text);
-	buf_free(&c->doubts.key);
-	steps_free(&c->doubts.steps);
-	buf_free(&c->doubts.dumped);
 	mem_free(c);
 	r->comparisons[partition] = NULL;
 }
@@ -77,8 +72,9 @@ static bool overlap(const struct span *a, const struct span *b)
 	return span_covers(a, b->last) || span_covers(b, a->last);
 }
 
-bool compare_has_gained(const struct vector *now, const struct vector *before,
-			const struct vector *source)
+/* Returns true if `now` may have a write of `source` that `before` lacks. */
+static bool has_gained_from(const struct vector *now, const struct vector *before,
+			    const struct vector *source)
 {
 	for (const struct span *s = now->span; s < now->span + now->count; s++) {
 		if (vector_covers_span(before, s))
@@ -95,14 +91,14 @@ bool compare_has_gained(const struct vector *now, const struct vector *before,
  * answer. It can create a unit that the source has removed, behind the receiver's walk. */
 static bool has_gained(const struct replica *r, const struct comparison *c)
 {
-	return compare_has_gained(replicated_vector(r->sh, c->partition), &c->ours, &c->first);
+	return has_gained_from(replicated_vector(r->sh, c->partition), &c->ours, &c->first);
 }
 
 static bool is_valid(const struct replica *r, const struct comparison *c)
 {
 	const struct vector *ours = replicated_vector(r->sh, c->partition);
-	if (c->withdraws)
-		return vector_includes(&c->saved, ours);
+	if (c->replaces)
+		return drop_is_permitted(r, c->partition, &c->theirs);
 	return c->is_whole ? vector_includes(&c->theirs, ours) : !has_gained(r, c);
 }
 
@@ -453,16 +449,13 @@ static enum refusal sort_tasks(struct replica *r, struct comparison *c, struct w
 	return trial.is_complete ? REFUSAL_NONE : refusal;
 }
 
-/* A late state has a higher limit, because each replica would have to repeat a copy of it. */
-static bool holds_too_much(const struct replica *r, const struct comparison *c)
+static bool holds_too_much(const struct replica *r)
 {
-	const uint64_t pieces =
-		forward_is_due(r, c->partition, &c->theirs) ? FORWARD_PIECES : HELD_PIECES;
 	const uint64_t share = r->sh->node_part_bytes / HELD_SHARE;
 	uint64_t cost = 0;
 	for (unsigned p = r->first; p < r->end; p++)
 		cost += r->comparisons[p] != NULL ? r->comparisons[p]->cost : 0;
-	return cost > pieces * r->config.piece_bytes || (share != 0 && cost > share);
+	return cost > HELD_PIECES * r->config.piece_bytes || (share != 0 && cost > share);
 }
 
 /* Returns the length of the tasks whose names are short enough to be kept in memory. */
@@ -495,8 +488,7 @@ static enum refusal check_limits(const struct replica *r, const struct compariso
 									   : REFUSAL_NONE;
 }
 
-/* An element is too large for a diff, or this node withdraws its writes. The states so far are
- * void. */
+/* An element is too large for a diff, or the copy is wanted anyway. The states so far are void. */
 static enum refusal begin_whole(const struct replica *r, struct comparison *c, struct wire answer)
 {
 	if (!wire_vector(&answer, &c->theirs))
@@ -518,7 +510,7 @@ static enum refusal take_answer(struct replica *r, struct comparison *c, struct 
 	/* Only the second answer tells the size. */
 	if (refusal == REFUSAL_TOO_LARGE
 		    ? c->may_spool
-		    : refusal == REFUSAL_NONE && (c->withdraws || c->needs_whole) && c->answers > 0)
+		    : refusal == REFUSAL_NONE && c->needs_whole && c->answers > 0)
 		return begin_whole(r, c, answer);
 	if (refusal != REFUSAL_NONE)
 		return refusal < REFUSAL__COUNT ? refusal : REFUSAL_MALFORMED;
@@ -536,7 +528,7 @@ static enum refusal take_answer(struct replica *r, struct comparison *c, struct 
 		refusal = sort_tasks(r, c, answer);
 	if (refusal != REFUSAL_NONE)
 		return refusal;
-	c->is_spooled |= c->cost > 0 && holds_too_much(r, c);
+	c->is_spooled |= c->cost > 0 && holds_too_much(r);
 	if (c->is_spooled && !c->may_spool)
 		return REFUSAL_TOO_LARGE;
 	return check_limits(r, c);
@@ -546,6 +538,7 @@ static enum refusal take_answer(struct replica *r, struct comparison *c, struct 
 
 static void begin(struct replica *r, unsigned partition, uint64_t attempt, struct wire *in)
 {
+	static const struct vector no_writes;
 	const struct task keys = { .type = UNIT_ANY_TYPE };
 	compare_cancel(r, partition);
 	struct comparison *c = r->comparisons[partition] = mem_calloc(1, sizeof(*c));
@@ -554,39 +547,30 @@ static void begin(struct replica *r, unsigned partition, uint64_t attempt, struc
 	const unsigned way = wire_u8(in);
 	c->may_spool = way != 0;
 	c->needs_whole = way == DIFF_OF_COPY;
-	c->withdraws = in->left > 0 && wire_vector(in, &c->saved);
-	c->doubts.are_wanted = c->withdraws && wire_u8(in) != 0;
+	c->replaces = way == DIFF_OF_BASE || (way == DIFF_OF_COPY && drop_has_permit(r, partition));
 	tx_begin(r->sh);
 	c->id = tx_stamp(r->sh);
 	tx_commit(r->sh);
 	if (way == DIFF_OF_BASE) {
-		c->is_base = c->withdraws = c->is_whole = c->is_spooled = true;
+		c->is_base = c->is_whole = c->is_spooled = true;
 		c->stage = DIFF_COPYING;
-		vector_copy(&c->saved, replicated_vector(r->sh, partition));
+		drop_grant(r, partition, replicated_vector(r->sh, partition), &no_writes);
 	}
-	if (way == DIFF_OF_NOTHING) {
-		c->doubts.has_all_keys = true;
-		c->doubts.walk.table = (partition - r->first) * BH_MEMBER_DBS;
-		c->stage = DIFF_SAVING;
-	}
-	if (c->withdraws || c->doubts.has_all_keys)
+	if (c->replaces)
 		return;
 	task_put(&c->tasks, TASK_WALK_RECEIVER, &keys, 0);
 	task_put(&c->tasks, TASK_WALK_SOURCE, &keys, 0);
 }
 
-static void put_progress(const struct replica *r, struct comparison *c, struct slice query,
-			 struct buf *out)
+static void put_progress(struct comparison *c, struct slice query, struct buf *out)
 {
 	wire_put_u8(out, c->stage);
 	wire_put_u64(out, c->id);
 	wire_put_bytes(out, c->is_spooled ? slice_of_buf(&c->diff) : (struct slice){ 0 });
 	if (c->is_spooled) {
 		buf_free(&c->diff);
-		c->spooled_cost += c->cost;
 		c->cost = 0;
 	}
-	doubt_put_text(r, c, out);
 	if (c->stage == DIFF_COMPARING) {
 		wire_put_u8(out, c->partition);
 		wire_put_varint(out, c->attempt);
@@ -601,8 +585,9 @@ static void put_progress(const struct replica *r, struct comparison *c, struct s
 	}
 }
 
-void compare_put_status(struct replica *r, unsigned partition, uint64_t attempt,
-			enum refusal refusal, struct slice query, struct buf *out)
+/* A refusal ends the comparison. */
+static void put_status(struct replica *r, unsigned partition, uint64_t attempt,
+		       enum refusal refusal, struct slice query, struct buf *out)
 {
 	const size_t section = worker_message_begin(out, WORKER_DIFF_STATUS);
 	wire_put_u8(out, partition);
@@ -610,7 +595,7 @@ void compare_put_status(struct replica *r, unsigned partition, uint64_t attempt,
 	wire_put_u8(out, refusal);
 	if (refusal == REFUSAL_NONE) {
 		r->comparisons[partition]->used_ms = r->sh->now_ms;
-		put_progress(r, r->comparisons[partition], query, out);
+		put_progress(r->comparisons[partition], query, out);
 	} else {
 		compare_cancel(r, partition);
 	}
@@ -634,7 +619,7 @@ void compare_serve(struct replica *r, enum worker_message type, struct wire *in,
 	else if (type == WORKER_DIFF_STEP && (refusal = take_answer(r, c, *in)) == REFUSAL_NONE &&
 		 !c->is_whole)
 		refusal = make_query(r, c, &query);
-	compare_put_status(r, partition, attempt, refusal, slice_of_buf(&query), out);
+	put_status(r, partition, attempt, refusal, slice_of_buf(&query), out);
 	buf_free(&query);
 }
 
@@ -650,6 +635,6 @@ bool compare_serve_piece(struct replica *r, struct wire *in, struct buf *out)
 	enum refusal refusal = whole_take_piece(r, c, &piece);
 	if (refusal == REFUSAL_NONE)
 		refusal = check_limits(r, c);
-	compare_put_status(r, c->partition, c->attempt, refusal, (struct slice){ 0 }, out);
+	put_status(r, c->partition, c->attempt, refusal, (struct slice){ 0 }, out);
 	return true;
 }

@@ -2,8 +2,6 @@
 #define BULKHEAD_CRDT_DIFF_COMPARE_H
 
 #include "bulkhead/crdt/diff.h"
-#include "bulkhead/rdb/rdb.h"
-#include "history/steps.h"
 #include "replica-local.h"
 
 /* How far the source's copy has arrived (whole.c). */
@@ -11,20 +9,6 @@ struct copy_stream {
 	uint64_t id, offset;
 	struct buf bytes; /* of an incomplete block */
 	uint32_t crc;     /* of the block before them */
-};
-
-/* doubt.c */
-struct doubts {
-	bool are_wanted, is_complete;
-	bool is_in_value, needs_value; /* more effects of the key follow; it is saved after them */
-	struct buf key;                /* of that: the database u8, and the name */
-	struct steps steps;            /* they build its value */
-	struct buf text;
-	unsigned db;       /* that the text has selected, unless it is empty */
-	struct buf dumped; /* the keys whose DUMP is due, likewise; each name is a byte string */
-	struct rdb_cursor cursor; /* in the first one's */
-	bool has_all_keys;        /* DIFF_OF_NOTHING */
-	struct walk walk;         /* over those */
 };
 
 struct comparison {
@@ -44,32 +28,23 @@ struct comparison {
 	unsigned restart_count;
 	uint64_t voidable_bytes; /* of each TASK_STATE since the last one */
 	uint64_t cost;           /* of merging that, in bytes */
-	uint64_t spooled_cost;   /* of merging what gossip has */
 	int64_t growth;          /* of the data by each TASK_STATE */
 	uint64_t changed_bytes;  /* of TASK_CHANGE, and of states that may be void */
 	uint64_t their_bytes;    /* of the source's partition */
 	bool needs_whole;        /* the next answer tells only the size */
 	bool is_whole;           /* the diff is the source's copy */
 	struct copy_stream copy;
-	bool withdraws; /* the copy is taken anyway, and may lack the writes in `saved` */
-	bool is_base;   /* it is the node's own earlier one, and so has fitted before */
-	struct vector saved;
-	struct doubts doubts;
+	bool replaces; /* that copy may lack writes of this node, by a permit (merge/drop.h) */
+	bool is_base;  /* it is the node's own earlier one, and so has fitted before */
 };
 
 /* Answers WORKER_DIFF_BEGIN or WORKER_DIFF_STEP. */
 void compare_serve(struct replica *r, enum worker_message type, struct wire *in, struct buf *out);
 /* Answers WORKER_COPY_PUT. Returns false, with nothing read, if no comparison awaits it. */
 bool compare_serve_piece(struct replica *r, struct wire *in, struct buf *out);
-/* Writes WORKER_DIFF_STATUS. A refusal ends the comparison. */
-void compare_put_status(struct replica *r, unsigned partition, uint64_t attempt,
-			enum refusal refusal, struct slice query, struct buf *out);
 /* Returns the partition's comparison if it has that id and stage, and its diff is still valid. */
 const struct comparison *compare_find(const struct replica *r, unsigned partition, uint64_t id,
 				      enum diff_stage stage);
-/* Returns true if `now` may have a write of `source` that `before` lacks. */
-bool compare_has_gained(const struct vector *now, const struct vector *before,
-			const struct vector *source);
 /* Returns about how many bytes a complete diff adds to the data. */
 int64_t compare_growth(const struct replica *r, const struct comparison *c);
 /* Returns true if the data may grow by that much in a merge in place. */

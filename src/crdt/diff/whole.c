@@ -1,7 +1,7 @@
 /* A value can be too large for an answer, and have no window that fits. If the source has
  * every write of this node, the partition needs no merge: the source's copy, which travels in
  * pieces, goes to the spool instead of the states. Its sections then replace the partition.
- * A former primary withdraws its unsent writes in the same way (mesh/sync/late/withdraw.c).
+ * A node that has diverged takes the primary's copy in the same way if it has no room for both.
  *
  *   section:  vector | WHOLE_SECTION varint | enum action u8 | effects, for STORE
  *
@@ -15,10 +15,9 @@
 
 #include "bulkhead/base/scratch.h"
 #include "bulkhead/log/checkpoint.h"
-#include "diff/doubt.h"
 #include "diff/unfinished.h"
+#include "merge/drop.h"
 #include "merge/merge.h"
-#include "merge/record.h"
 #include "merge/staged.h"
 
 enum action { DROP, STORE, ADOPT };
@@ -49,8 +48,6 @@ static enum refusal take_blocks(const struct replica *r, struct comparison *c)
 		if (refusal != REFUSAL_NONE)
 			return refusal;
 		put_section(&c->diff, &no_writes, STORE, effects);
-		if (c->doubts.are_wanted)
-			doubt_note_theirs(r, c, effects);
 		s->crc = block.crc;
 		(void)wire_take(&in, block.used);
 	}
@@ -79,21 +76,14 @@ enum refusal whole_take_piece(const struct replica *r, struct comparison *c,
 		return REFUSAL_MALFORMED;
 	vector_copy(&c->theirs, &piece->vector);
 	put_section(&c->diff, &c->theirs, ADOPT, (struct slice){ 0 });
-	c->stage = c->doubts.are_wanted ? DIFF_SAVING : DIFF_SPOOLED;
-	s->id = s->crc = 0; /* for this node's own copy */
+	c->stage = DIFF_SPOOLED;
 	return REFUSAL_NONE;
 }
 
-/* Later writes of this node must not extend its span over those that are dropped here, while a peer
- * has them. So the next epoch begins now: no watermark from before the drop can merge the two. */
 static void drop(struct replica *r, unsigned partition)
 {
-	record_end_epoch(r, partition);
-	if (r->sh->now_ms > replicated_epoch_start_ms(r->sh, partition))
-		mut_partition_epoch(r->sh, partition, r->sh->now_ms);
 	staged_flush(r->sh, partition, EFFECT_ALL_DBS);
-	mut_partition_drop(r->sh, partition);
-	r->is_reported[partition] = false;
+	drop_partition(r, partition, &no_writes);
 }
 
 bool whole_merge(struct replica *r, unsigned partition, struct wire in, const struct vector *theirs,

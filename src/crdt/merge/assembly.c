@@ -62,10 +62,8 @@ void assembly_add(struct replica *r, const struct delta *piece, enum refusal pre
 	if (a == NULL || piece->offset > a->received)
 		return;
 	if (a->bytes == NULL) {
-		/* A state sync repeats a forwarded merge in less memory. */
-		const enum refusal shortage =
-			piece->base.len > 0 ? REFUSAL_DIVERGED : REFUSAL_MEMORY;
-		a->refusal = memory_allows(r->sh, MERGE_COPIES * a->length) ? pressure : shortage;
+		a->refusal =
+			memory_allows(r->sh, MERGE_COPIES * a->length) ? pressure : REFUSAL_MEMORY;
 		if (a->refusal != REFUSAL_NONE)
 			return;
 		a->bytes = mem_alloc(a->length);

@@ -13,8 +13,6 @@
 #include "bulkhead/store/scripts.h"
 #include "bulkhead/store/tracking.h"
 #include "bulkhead/store/unchanged.h"
-#include "history/ruling.h"
-#include "history/touched.h"
 #include "merge/assembly.h"
 #include "merge/reference.h"
 #include "merge/settle.h"
@@ -39,7 +37,6 @@ struct merge {
 	struct wire in;
 	struct slice bytes;
 	const struct span *span;         /* of a delta */
-	const struct delta *forwarder;   /* the same, if its merge has to be repeated; or NULL */
 	const struct key_filter *staged; /* NULL: the delta is for the partition itself */
 	enum refusal failure;            /* what it means if an operation is not applied */
 	/* A command raises its event once, not once per element. */
@@ -346,10 +343,7 @@ static bool apply_ops(struct merge *m)
 	const bool saw_everything = vector_includes(m->theirs, &m->ours);
 	const unsigned mark = replica_mark(m->r);
 	while (m->in.left > 0) {
-		const struct slice bytes = wire_bytes(&m->in);
-		if (m->r->touched != NULL && m->staged == NULL)
-			touched_note(m->r, m->partition, bytes);
-		op.payload = wire_of(bytes);
+		op.payload = wire_of(wire_bytes(&m->in));
 		op.saw_everything = saw_everything;
 		op.is_write = false;
 		if (!apply_op(m, &op))
@@ -374,22 +368,10 @@ bool merge_staged_delta(struct replica *r, struct delta *d, const struct vector 
 static enum refusal apply_delta(struct replica *r, void *arg)
 {
 	struct merge *m = arg;
-	const size_t events = notify_mark(r->sh);
-	const bool has_restores = m->forwarder != NULL && m->in.left > 0;
-	if (!add_span(m, m->span))
-		return REFUSAL_EPOCHS;
-	if (m->forwarder != NULL) {
-		const enum refusal refusal = r->repeat_merge(r, m->forwarder, &m->ours);
-		if (refusal != REFUSAL_NONE)
-			return refusal;
-		(void)vector_join(&m->ours, m->theirs); /* as the partition's has */
-	}
-	if (!vector_add(m->theirs, m->span))
+	if (!add_span(m, m->span) || !vector_add(m->theirs, m->span))
 		return REFUSAL_EPOCHS;
 	if (!apply_ops(m))
 		return m->failure;
-	if (has_restores)
-		notify_drop(r->sh, events); /* they would tell of rejected writes */
 	const uint64_t end = r->sh->page->replica.end;
 	if (backlog_takes(r->sh, 1, r->merged_bytes + m->bytes.len))
 		backlog_append(r->sh, BACKLOG_MERGED, m->bytes);
@@ -407,7 +389,7 @@ static enum refusal merge_decoded(struct replica *r, struct delta *d, struct sli
 		return refusal;
 	if (r->is_unfinished[d->partition])
 		return REFUSAL_GAP;
-	if (!delta_follows(d, &m.ours) && !FAULT_BREAKS("replica.causal"))
+	if (!vector_includes(&m.ours, &d->context) && !FAULT_BREAKS("replica.causal"))
 		return REFUSAL_GAP;
 	struct delta assembled;
 	if (d->form == DELTA_STUB) {
@@ -417,13 +399,9 @@ static enum refusal merge_decoded(struct replica *r, struct delta *d, struct sli
 	}
 	const struct delta *whole = d->form == DELTA_STUB ? &assembled : d;
 	m.in = wire_of(whole->ops);
-	m.forwarder = d->base.len > 0 && !vector_includes(&m.ours, &d->context) ? whole : NULL;
 	m.bytes = bytes;
 	m.span = &d->span;
-	refusal = replica_transact(r, apply_delta, &m);
-	if (refusal == REFUSAL_NONE && span_term(&d->span) != 0)
-		touched_begin(r, d->partition, vector_term(&m.ours), span_term(&d->span));
-	return refusal;
+	return replica_transact(r, apply_delta, &m);
 }
 
 enum refusal merge_delta(struct replica *r, struct slice delta, enum refusal pressure)
@@ -470,8 +448,8 @@ bool merge_add_vector(struct replica *r, unsigned partition, const struct vector
 	return true;
 }
 
-enum refusal merge_databases(struct replica *r, unsigned partition, struct vector *theirs,
-			     struct slice databases)
+static enum refusal merge_databases(struct replica *r, unsigned partition, struct vector *theirs,
+				    struct slice databases)
 {
 	struct wire in = wire_of(databases);
 	struct merge m;
@@ -510,9 +488,7 @@ enum refusal replica_merge_state(struct replica *r, struct slice state)
 		return refusal;
 	if (r->is_unfinished[partition])
 		return REFUSAL_GAP;
-	const struct forward forward = { FORWARD_STATE, .bytes = { m.in.at, m.in.left } };
-	return ruling_transact(r, (struct state_merge){ partition, &theirs, apply_state, &m,
-							forward });
+	return replica_transact(r, apply_state, &m);
 }
 
 enum refusal merge_load_state(struct replica *r, struct slice state)

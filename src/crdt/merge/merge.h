@@ -16,9 +16,6 @@ void merge_dump_key(struct replica *r, unsigned db, const struct key *k, struct 
 bool merge_load_key(struct replica *r, unsigned db, const struct key *k, const struct vector *seen,
 		    struct wire *state);
 
-/* Merges what follows the vector in a state, and adds that vector. In the open transaction. */
-enum refusal merge_databases(struct replica *r, unsigned partition, struct vector *theirs,
-			     struct slice databases);
 /* Stores a state in its partition, which is empty. In the open transaction. */
 enum refusal merge_load_state(struct replica *r, struct slice state);
 

@@ -38,13 +38,12 @@ static bool is_absent(const struct shard *sh, unsigned db, const struct key *k)
 	return key_types(sh, db, k) == 0;
 }
 
-/* Messages, flushes and forwarded merges stay, and depend on no key. A reference depends on another
- * one. */
+/* Messages and flushes stay, and depend on no key. A reference depends on another one. */
 static void add(struct prune *p, unsigned tag, struct wire op, struct prune_record *r)
 {
 	const uint16_t partition = (uint16_t)(tag & ~(unsigned)OP_TAG_PLAIN);
 	const unsigned head = wire_u8(&op), removal = wire_u8(&op), target = head % BH_MEMBER_DBS;
-	if (partition >= BH_PARTITIONS || head == OP_MERGE || target == OP_FLUSH)
+	if (partition >= BH_PARTITIONS || target == OP_FLUSH)
 		return;
 	if (target == OP_REFERENCE) {
 		prune_barrier(p);

@@ -14,10 +14,7 @@
 #include "bulkhead/effect/effect.h"
 #include "bulkhead/store/catalog.h"
 #include "bulkhead/store/gate.h"
-#include "bulkhead/store/intent.h"
 #include "bulkhead/store/memory.h"
-#include "history/marks.h"
-#include "history/touched.h"
 #include "merge/accesses.h"
 #include "merge/prune_ops.h"
 #include "merge/reference.h"
@@ -133,18 +130,6 @@ static void record_library_change(struct replica *r, uint64_t stamp)
 	}
 }
 
-static void mark_meaning(struct replica *r, const struct effect *e)
-{
-	const struct string_intent *intent = &r->sh->recording.intent;
-	const struct key k = { .ptr = e->key,
-			       .len = e->key_len,
-			       .partition = (uint8_t)e->partition };
-	if (e->kind == EFFECT_STRING_PATCH && intent->bits > 0)
-		marks_put_patch(r, e->db, &k, intent->first_bit, (unsigned)intent->bits);
-	else if (e->kind == EFFECT_GROUP_SET && e->context == NULL)
-		marks_put_patch(r, e->db, &k, 0, 0);
-}
-
 static void emit(struct effect_sink *sink, const struct effect *e)
 {
 	struct replica *r = (struct replica *)(void *)sink;
@@ -166,13 +151,10 @@ static void emit(struct effect_sink *sink, const struct effect *e)
 	else if (e->kind == EFFECT_LIBRARY_PUT || e->kind == EFFECT_LIBRARY_REMOVE ||
 		 (e->kind == EFFECT_LIBRARY_VERSION && catalog_is_mark(e->member, e->member_len)))
 		record_library_change(r, e->stamp);
-	const bool is_of_bits = sh->recording.intent.use == STRING_BITMAP;
 	sh->tx.fixed_stamp = 0;
 	sh->recording.intent.use = STRING_PLAIN;
 	r->prior.tx = 0;
 	replica_release(r, mark);
-	if (is_of_bits || e->kind == EFFECT_GROUP_SET)
-		mark_meaning(r, e);
 }
 
 /* ---- hooks ---- */
@@ -268,36 +250,6 @@ static bool was_delivered(struct shard *sh, unsigned db, const struct key *k, co
 	return was;
 }
 
-/* A worker that has started anew has no record, but may coordinate shards that have one. */
-static bool wants_intents(const struct shard *sh)
-{
-	const struct replica *r = replica_of(sh);
-	return (r->touched != NULL || r->stable_ms == 0) && sh->fence.has_primary &&
-	       !r->config.is_strong;
-}
-
-static void intended(struct shard *sh, unsigned db, const struct key *k,
-		     const struct intent *intent)
-{
-	touched_record_intent(replica_of(sh), db, k, intent);
-}
-
-static void replaces_nothing(struct shard *sh, unsigned db, const struct key *k)
-{
-	intent_declare(sh, db, k, &(struct intent){ .unit = INTENT_KEY });
-	marks_put_replacement(replica_of(sh), db, k);
-}
-
-static void ends_request(struct shard *sh, unsigned number)
-{
-	marks_put_request(replica_of(sh), number);
-}
-
-static void appended(struct shard *sh, unsigned db, const struct key *k, uint64_t offset)
-{
-	marks_put_patch(replica_of(sh), db, k, 8 * offset, 0);
-}
-
 /* ---- deltas ---- */
 
 struct tagged {
@@ -357,13 +309,8 @@ static struct issued issue_ops(struct replica *r, const struct tagged *ops, size
 	span.last = stamp;
 	issue(r, ops->tag, &span, heads);
 	struct issued d = { ops, 0, heads->len - begin, heads->len - begin };
-	for (; d.count < count && ops[d.count].tag == ops->tag; d.count++) {
+	for (; d.count < count && ops[d.count].tag == ops->tag; d.count++)
 		d.bytes += varint_encode(length, ops[d.count].bytes.len) + ops[d.count].bytes.len;
-		if (r->touched != NULL)
-			touched_note(r, ops->tag, ops[d.count].bytes);
-	}
-	if (r->omitted_tx == r->sh->tx.begun_id)
-		touched_lose_track(r, ops->tag);
 	return d;
 }
 
@@ -510,11 +457,8 @@ void record_mark(struct replica *r)
 
 void record_attach(struct replica *r)
 {
-	r->recorder =
-		(struct write_recorder){ before,        created,  accessed,         subscribed,
-					 published,     prepare,  was_delivered,    transfer,
-					 wants_intents, intended, replaces_nothing, ends_request,
-					 appended };
+	r->recorder = (struct write_recorder){ before,    created, accessed,      subscribed,
+					       published, prepare, was_delivered, transfer };
 	r->sh->recording.recorder = &r->recorder;
 	r->sh->recording.intent.use = STRING_PLAIN;
 	r->sh->recording.is_strong = r->config.is_strong;

@@ -13,9 +13,7 @@ _Static_assert(BH_PARTITIONS == 256 && VECTOR_SPANS_MAX == 255, "any byte is a v
  * once, and the decoders work on a copy of the reader, which the compiler keeps in registers. */
 
 enum { SPAN_BYTES_MAX = sizeof(uint64_t) + 2 * VARINT_BYTES_MAX };
-_Static_assert(4 + VARINT_BYTES_MAX + (1 + 2 * VECTOR_SPANS_MAX) * SPAN_BYTES_MAX <=
-		       DELTA_HEAD_BYTES_MAX,
-	       "a head with a base");
+_Static_assert(2 + (1 + VECTOR_SPANS_MAX) * SPAN_BYTES_MAX <= DELTA_HEAD_BYTES_MAX, "a head");
 
 enum { PIECE_MARK = 0 }; /* no operation has this length */
 
@@ -96,26 +94,13 @@ void delta_put_head(struct buf *out, unsigned partition, const struct span *span
 	end_at(out, encode_vector(encode_span(at, *span), context));
 }
 
-/* Takes the next operation if it is an OP_MERGE, and is all there. */
-static struct slice take_merge(struct wire *in)
-{
-	struct wire rest = *in;
-	const struct slice op = wire_bytes(&rest);
-	if (rest.is_bad || op.len == 0 || op.ptr[0] != OP_MERGE)
-		return (struct slice){ 0 };
-	*in = rest;
-	return op;
-}
-
 bool delta_decode(struct slice bytes, struct delta *ret)
 {
 	struct wire in = wire_of(bytes);
 	ret->partition = wire_u8(&in);
 	ret->span = wire_span(&in);
 	(void)wire_vector(&in, &ret->context);
-	ret->base = take_merge(&in);
 	ret->head = (struct slice){ bytes.ptr, bytes.len - in.left };
-	ret->merged = ret->base.len > 0 ? take_merge(&in) : (struct slice){ 0 };
 	ret->form = DELTA_WHOLE;
 	if (in.left > 0 && *in.at == PIECE_MARK) {
 		(void)wire_u8(&in);
@@ -128,19 +113,6 @@ bool delta_decode(struct slice bytes, struct delta *ret)
 	}
 	ret->ops = wire_take(&in, in.left);
 	return !in.is_bad && bytes.len <= DELTA_BYTES_MAX;
-}
-
-bool delta_base(const struct delta *d, struct vector *ret)
-{
-	struct wire in = wire_of(d->base);
-	return wire_u8(&in) == OP_MERGE && wire_vector(&in, ret);
-}
-
-bool delta_follows(const struct delta *d, const struct vector *v)
-{
-	struct vector base;
-	return vector_includes(v, &d->context) ||
-	       (delta_base(d, &base) && vector_includes(v, &base));
 }
 
 void delta_put_piece(struct buf *out, struct slice head, uint64_t length, uint64_t offset,

@@ -164,10 +164,6 @@ struct object_type {
 			    struct merge_cursor *cursor);
 	const struct part_type *parts;
 	const struct window_type *windows;
-	/* For a type whose effects history/commands.c cannot express: appends the commands for one
-	 * with which a copy builds a large value. */
-	void (*commands_of_copy)(const struct effect *e, const struct entry *value,
-				 struct buf *out);
 	/* Returns the part of value_bytes() that takes no memory, since it was never written. */
 	uint64_t (*unwritten_bytes)(const struct entry *value);
 	/* Appends the metadata that digest() leaves out although it decides later merges. */

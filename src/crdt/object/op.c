@@ -78,7 +78,7 @@ void op_put_reference(const struct object *o, enum transfer_kind kind, unsigned 
 	object_op_end(o);
 }
 
-bool op_has_room(struct replica *r, uint64_t bytes)
+static bool has_room(struct replica *r, uint64_t bytes)
 {
 	return bytes <= r->config.backlog_bytes / 2 ||
 	       (bytes <= DELTA_BYTES_MAX && memory_allows_heap(r->sh, 2 * bytes));
@@ -86,7 +86,7 @@ bool op_has_room(struct replica *r, uint64_t bytes)
 
 bool op_reserve(struct replica *r, uint64_t bytes)
 {
-	if (op_has_room(r, bytes))
+	if (has_room(r, bytes))
 		return true;
 	r->omitted_tx = r->sh->tx.begun_id;
 	return false;

@@ -9,8 +9,8 @@
  *   payload                  the rest, for the target's object_type
  *
  * Later types have no bit. An operation that removes all other core types removes them too, and the
- * payload of OP_REMOVES_ONLY may name them: a varint with a bit each. One that removes nothing
- * carries an intent after that (history/touched.c), which a merge ignores.
+ * payload of OP_REMOVES_ONLY may name them: a varint with a bit each. A merge ignores what follows.
+ * Release 0.4.0 sends operations that remove nothing, and have such bytes.
  *
  * OP_REFERENCE writes a value that the receiver already has (merge/reference.h). Its payload is
  *
@@ -19,8 +19,6 @@
  * or, if it removes a range of members from a sorted set,
  *
  *   OP_REFERENCE_RANGE u8 | their number varint | the first and the last: score u64, byte string
- *
- * A delta may begin with two operations whose first byte is OP_MERGE (history/forward.c).
  */
 #ifndef BULKHEAD_CRDT_OBJECT_OP_H
 #define BULKHEAD_CRDT_OBJECT_OP_H
@@ -32,7 +30,6 @@ struct prior;
 enum op_target { OP_REFERENCE = 13, OP_REMOVES_ONLY = 14, OP_FLUSH = 15 };
 enum { OP_DB_SHIFT = 4, OP_REASON_SHIFT = 6, ALL_TYPES = (1 << TYPE__COUNT) - 1 };
 enum { OP_REFERENCE_RANGE = TRANSFER_MOVE + 1 };
-enum { OP_MERGE = 255 };   /* a whole first byte; that of an OP_FLUSH has database 0 */
 enum { OP_ALL_DBS = 255 }; /* in the byte that names the database of an OP_FLUSH */
 _Static_assert(BH_MEMBER_DBS == 1 << OP_DB_SHIFT && (int)CORE_TYPES == (int)OP_REASON_SHIFT &&
 		       (int)TYPE__COUNT <= (int)OP_REFERENCE,
@@ -51,10 +48,8 @@ bool op_may_refer_to(const struct replica *r, const struct entry *value);
 /* Appends an OP_REFERENCE: the object gets the value of that key, which may be its own. */
 void op_put_reference(const struct object *o, enum transfer_kind kind, unsigned from_db,
 		      const struct key *from);
-/* Returns true if there is memory for operations of so many bytes. */
-bool op_has_room(struct replica *r, uint64_t bytes);
-/* The same, but otherwise the caller leaves them out, and peers get the transaction by a state
- * sync. */
+/* Returns true if there is memory for operations of so many bytes. Otherwise the caller leaves them
+ * out, and peers get the transaction by a state sync. */
 bool op_reserve(struct replica *r, uint64_t bytes);
 
 /* Starts an operation with any target; `removes` has a bit per type. object_op_end() ends it. */

@@ -9,7 +9,7 @@ const char *refusal_text(enum refusal refusal)
 				   "synchronize the clocks. If they agree, export the "
 				   "writer's data and start it empty"),
 		[REFUSAL_MEMORY] = "out of memory; raise node-memory or arena-gib",
-		[REFUSAL_DISK] = "the WAL cannot be written",
+		[REFUSAL_DISK] = "the WAL cannot be written, or the disk has no space",
 		[REFUSAL_TOO_LARGE] =
 			"the partition is too large to synchronize in one transaction",
 		[REFUSAL_OVERLAP] =

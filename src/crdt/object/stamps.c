@@ -10,6 +10,7 @@
  * in doubt it is the later one. */
 #include "object/stamps.h"
 
+#include "bulkhead/crdt/term.h"
 #include "bulkhead/store/replicated.h"
 #include "object/retention.h"
 #include "replica-local.h"
@@ -26,7 +27,7 @@ struct span replica_own_span(const struct replica *r, unsigned partition)
 	bool continues = v->count == VECTOR_SPANS_MAX || FAULT_BREAKS("replica.epochs");
 	for (uint64_t i = 0; i < v->count; i++) {
 		const struct span *s = &v->span[i];
-		if (stamp_node(s->last) == r->config.node_id &&
+		if (span_node(s) == r->config.node_id &&
 		    (s->epoch_start_ms == epoch_start_ms || continues))
 			own.first_ms = s->first_ms;
 	}
@@ -199,7 +200,7 @@ uint64_t replica_own_last(const struct replica *r, unsigned partition)
 {
 	const struct vector *v = replicated_vector(r->sh, partition);
 	for (uint64_t i = v->count; i-- > 0;) {
-		if (stamp_node(v->span[i].last) == r->config.node_id)
+		if (span_node(&v->span[i]) == r->config.node_id)
 			return v->span[i].last;
 	}
 	return 0;

@@ -119,10 +119,6 @@ bool import_cluster_reconnect(struct import *im)
 
 	if (!next)
 		return false;
-	if (c->used.node && c->used.node != c->latest.node && !is_successor(c)) {
-		c->used.node->has_late_writes = c->merges_late_writes;
-		c->used.node->merged_looks = 0;
-	}
 	c->used = c->latest;
 	c->deposed_looks = 0;
 	replace_server(im, next);
@@ -291,16 +287,6 @@ void import_cluster_end(struct import *im)
 		c->watch = import_cluster_connect(im, import_cluster_choose(c));
 		if (c->watch)
 			(void)client_call_args(c->watch, 3, end);
-	}
-	for (const struct cluster_node *n = c->node; n < c->node + c->count; n++) {
-		if (!n->has_late_writes)
-			continue;
-		im->code = im->code ? im->code : 1;
-		fprintf(stderr,
-			"warning: node %u failed as the primary, and may repeat imported "
-			"commands when it returns; empty its data directory first, "
-			"or import again\n",
-			n->id);
 	}
 	import_cluster_close_watch(c);
 }

@@ -16,15 +16,12 @@ struct cluster_node {
 	unsigned id;
 	char address[300]; /* empty: not known */
 	bool uses_tls;
-	bool has_late_writes; /* it has failed as the primary */
-	unsigned merged_looks;
 	/* import_partitions.c */
 	struct client *link; /* NULL: none */
 	uint64_t db;         /* selected on it */
 	size_t taken;        /* bytes of link->answer */
 	uint64_t evicted;    /* the node's counter */
 	bool knows_evicted;
-	bool has_led; /* it has been sent requests */
 };
 
 struct leader {
@@ -38,7 +35,7 @@ struct import_cluster {
 	struct cluster_node node[MEMBERS_MAX + 1]; /* the one on this host comes first */
 	unsigned count, next_asked;
 	struct import_tls tls;
-	bool prefers_tls, merges_late_writes;
+	bool prefers_tls;
 	struct leader used, latest;
 	struct client *watch;
 	struct cluster_node *watched;

@@ -17,7 +17,6 @@ enum {
 	PAUSE_MS = 50,
 	SEARCH_MS = 300000, /* for a primary, before the import fails */
 	DEPOSED_LOOKS = 5,  /* at a newer term, while the old primary says nothing */
-	MERGED_LOOKS = 3,   /* at a returned member, which first has to report its writes */
 };
 
 static uint64_t number(const json_t *object, const char *name)
@@ -44,8 +43,6 @@ static void take_member(struct import_cluster *c, const json_t *member)
 	const char *host = json_string_value(json_object_get(member, "host"));
 	const uint64_t port = number(member, "port"), tls_port = number(member, "tls_port");
 
-	if (n && !json_is_true(json_object_get(member, "merged")))
-		n->merged_looks = 0;
 	if (!n || n == c->node || !host || !host[0])
 		return;
 	n->uses_tls = tls_port != 0 && (port == 0 || c->prefers_tls);
@@ -71,11 +68,8 @@ static bool take_leader(struct import_cluster *c, struct leader *known, struct l
 	const bool is_same =
 		next.node == known->node && (next.term == known->term || next.term == 1);
 
-	if (known->node && !is_same && !(lossless_term <= known->term && known->term < next.term)) {
+	if (known->node && !is_same && !(lossless_term <= known->term && known->term < next.term))
 		c->has_failed_over |= c->has_begun;
-		known->node->has_late_writes |= known->node != next.node && known->node->has_led;
-		known->node->merged_looks = 0;
-	}
 	*known = next;
 	return true;
 }
@@ -134,7 +128,6 @@ bool import_cluster_renew(struct import_cluster *c, struct client *member)
 				find_node(c, number(json_array_get(members, 0), "id")));
 	else
 		c->latest = read_leader(c, view);
-	c->merges_late_writes = json_is_true(json_object_get(view, "merges_late_writes"));
 	c->has_other_writes |= json_is_true(json_object_get(view, "has_other_writes"));
 	c->has_lapsed |= c->has_lease && clock_mono_ms() - c->renewed_ms > IMPORT_LEASE_MS;
 	if (c->latest.node) /* else the member may be cut off from the others */
@@ -219,19 +212,10 @@ static void look_at_primary(struct import *im)
 	struct import_cluster *c = im->cluster;
 	const uint64_t evicted =
 		c->is_partitioned ? 0 : client_info(c->watch, "stats", "evicted_keys");
-	char why[128];
 
 	if (evicted > im->evicted_before) {
 		im->evicted += evicted - im->evicted_before;
 		im->evicted_before = evicted;
-	}
-	for (struct cluster_node *n = c->node; n < c->node + c->count; n++) {
-		if (!n->has_late_writes || ++n->merged_looks <= MERGED_LOOKS)
-			continue;
-		n->has_late_writes = false;
-		snprintf(why, sizeof(why),
-			 "node %u may have brought back writes from before its failure", n->id);
-		client_lose(im->server, why);
 	}
 }
 

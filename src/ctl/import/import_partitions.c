@@ -172,7 +172,6 @@ static void send_request(struct cluster_node *n, const struct routed_request *r)
 		client_sent(n->link, ABOUT_COMMAND, (uint32_t)r->db, 0, "SELECT", strlen("SELECT"));
 		n->db = r->db;
 	}
-	n->has_led = true;
 	client_put(n->link, r->bytes, r->len);
 	client_sent(n->link, ABOUT_FORWARDED, 0, 0, NULL, 0);
 }

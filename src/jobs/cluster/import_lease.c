@@ -126,17 +126,6 @@ void import_lease_review(const struct node *node)
 	was_held = is_held;
 }
 
-/* Returns true if the member has no writes that this node lacks. */
-static bool is_merged(const struct mesh_status *mesh, uint32_t node_id)
-{
-	for (const struct mesh_peer_status *p = mesh->peer; p < mesh->peer + mesh->peer_count;
-	     p++) {
-		if (p->is_member && p->node_id == node_id)
-			return gossip_peer_is_up(p) && p->sync_total == 0 && p->behind_ms == 0;
-	}
-	return true;
-}
-
 /* Only the member table has a term's reason, and it may be older or newer than the routes. */
 static void describe_partitions(const struct mesh_routes *routes, struct buf *out)
 {
@@ -176,7 +165,6 @@ static void describe(const struct node *node, const struct mesh_status *mesh,
 		      reason_is_handover(sole->reason) && sole->reason != REASON_UNHEALTHY);
 	json_put_bool(out, "is_partitioned", !cluster_mode(&node->settings).has_one_role);
 	describe_partitions(routes, out);
-	json_put_bool(out, "merges_late_writes", !cluster_mode(&node->settings).has_consensus);
 	json_put_bool(out, "has_other_writes", is_present(name_mark(token, mark)));
 	json_begin_array(out, "members");
 	for (const struct route_node *n = routes->node; n < routes->node + routes->node_count;
@@ -186,7 +174,6 @@ static void describe(const struct node *node, const struct mesh_status *mesh,
 		json_put_string(out, "host", n->endpoint.host);
 		json_put_uint(out, "port", n->endpoint.port);
 		json_put_uint(out, "tls_port", n->endpoint.tls_port);
-		json_put_bool(out, "merged", is_merged(mesh, n->node_id));
 		json_end_object(out);
 	}
 	json_end_array(out);

@@ -10,7 +10,7 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/log/names.h"
-#include "bulkhead/crdt/history.h"
+#include "bulkhead/crdt/term.h"
 #include "bulkhead/mesh/table.h"
 #include "bulkhead/store/vector.h"
 #include "bulkhead/supervisor/colocation.h"

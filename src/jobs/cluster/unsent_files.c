@@ -1,426 +1,115 @@
-/* A file is collected in memory, and gets its name only when it is whole and durable. Names begin
- * with the time, so they sort in the order in which the files should be replayed.
+/* The supervisor's part in saving the writes of a node that has diverged (ipc/unsent.h).
  *
- * A file with tags is pending at first (mesh/unsent.h). When it is released, its tags are copied to
- * TAGS_PATH, so that they outlast the operator's removal of the file.
+ *   gossip's request → links (unsent_links.c) → the answer, after which gossip drops the writes
+ *   links with a request → bulkhead-export → NAME.resp → the links go
  *
- * CHECK_PATH sorts last. Its replay fails if the files before it have ended within a value.
+ * The second line is driven by what the directory has, so it goes on after any crash.
+ *
+ * Invariant: links are removed only when the exporter has found all their unsent writes, and the
+ * file with those is durable under its name.
  */
-#include <dirent.h>
 #include <errno.h>
-#include <fcntl.h>
-#include <inttypes.h>
-#include <limits.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 #include <sys/param.h>
-#include <sys/stat.h>
-#include <unistd.h>
+#include <sysexits.h>
 
 #include "bulkhead/base/clock.h"
-#include "bulkhead/base/io.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
-#include "bulkhead/base/newfile.h"
-#include "bulkhead/crdt/unfinished.h"
+#include "bulkhead/base/pools.h"
+#include "bulkhead/ipc/shardpage.h"
+#include "bulkhead/ipc/unsent.h"
 #include "bulkhead/mesh/unsent.h"
 #include "bulkhead/supervisor/disk.h"
 
 #include "jobs-local.h"
 
-#define SUFFIX ".resp"
-#define PENDING_SUFFIX ".pending"
-#define APPLIED_SUFFIX ".applied"
-#define TAGS_PATH UNSENT_DIR "/.tags"
-#define CHECK_PATH UNSENT_DIR "/check" SUFFIX
-
 enum {
-	COUNT_PERIOD_MS = 1000,
+	SURVEY_PERIOD_MS = 1000,
 	ERROR_SHOWN_MS = 5000,
-	TAG_BYTES_MAX = 32 << 20, /* the writes of further files may be saved again */
-	RELEASED_TAG_BYTES_MAX = 8 << 20,
-	TAG_PIECE_BYTES = CONTROL_PAYLOAD_MAX - sizeof(struct control_unsent),
+	RETRY_MIN_MS = 1000,
+	RETRY_MAX_MS = 60000,
+	EXPORTER_NICE = 10,
+	PATH_BYTES = NAME_MAX + 32,
 };
 
-_Static_assert(TAG_PIECE_BYTES % sizeof(uint64_t) == 0, "a piece has whole tags");
-
-struct save {
-	struct disk_job job;
-	const struct node *node;
-	uint32_t generation;
-	struct control_unsent head;
-	struct buf text; /* or the tags that have been read */
-	char path[64];
-	uint64_t term[BH_PARTITIONS]; /* the tags in a request, or 0 */
-	unsigned released, applied;   /* files */
+struct survey {
+	unsigned finished;             /* files, and links that stay */
+	char unexported[NAME_MAX + 1]; /* the name of some links; or empty */
 };
 
 static struct {
-	struct buf text; /* the pieces so far */
-	struct buf tags; /* until gossip has them all */
-	uint64_t named_ms, counted_ms, failed_ms;
-	unsigned count;
-	int error;
-	bool is_counting;
-} files;
+	const struct node *node;
+	struct buf request; /* the pieces so far */
+	int link_error;     /* errno of the last attempt, */
+	uint64_t linked_ms; /* which ended then */
 
-/* Returns false if the file has nothing but its tags. */
-static bool read_tags(DIR *dir, const char *name, struct buf *out)
+	/* One of these at a time: a survey, the exporter, or the job that follows it. */
+	bool is_busy;
+	struct disk_job job;
+	struct survey found, surveying;
+	uint64_t surveyed_ms;
+	bool has_news;                      /* links were made since the last survey began */
+	bool is_complete;                   /* by the exporter's exit code */
+	char export_error[SLOT_REASON_MAX]; /* of the last attempt; or empty */
+	uint64_t retry_ms, backoff_ms;
+} unsent;
+
+/* ---- making links ---- */
+
+struct linking {
+	struct disk_job job;
+	uint32_t generation;
+	struct control_unsent head;
+	struct unsent_links links;
+};
+
+static void answer(struct control_unsent head)
 {
-	const int fd = openat(dirfd(dir), name, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
-	FILE *file = fd >= 0 ? fdopen(fd, "r") : NULL;
-	char digits[UNSENT_TAG_DIGITS + 1] = "", *end;
-	int head_len = 0;
-
-	if (file == NULL) {
-		if (fd >= 0)
-			close(fd);
-		return true;
-	}
-	if (fscanf(file, "*2 $4 ECHO $%*[0-9] " UNSENT_TAGS_PREFIX "%n", &head_len) == EOF)
-		head_len = 0;
-	while (head_len > 0 && out->len < TAG_BYTES_MAX &&
-	       fread(digits, UNSENT_TAG_DIGITS, 1, file) == 1) {
-		const uint64_t tag = strtoull(digits, &end, 16);
-
-		if (*end != '\0')
-			break;
-		buf_append(out, &tag, sizeof(tag));
-	}
-	const bool has_commands = head_len == 0 || !feof(file);
-
-	fclose(file);
-	return has_commands;
+	role_send(unsent.node, ROLE_GOSSIP, 0, CONTROL_UNSENT, &head, sizeof(head), -1);
 }
 
-static void read_released_tags(struct buf *out)
+static int link_error(void)
 {
-	FILE *file = fopen(TAGS_PATH, "re");
-
-	if (file == NULL)
-		return;
-	for (uint64_t tag; out->len < TAG_BYTES_MAX && fread(&tag, sizeof(tag), 1, file) == 1;)
-		buf_append(out, &tag, sizeof(tag));
-	fclose(file);
+	return clock_mono_ms() - unsent.linked_ms < ERROR_SHOWN_MS ? unsent.link_error : 0;
 }
 
-/* Returns the name of the next file with that suffix, or NULL. */
-static const char *next_file(DIR *dir, const char *suffix)
+static int run_linking(struct disk_job *job)
 {
-	for (const struct dirent *e; (e = readdir(dir)) != NULL;) {
-		const char *dot = strrchr(e->d_name, '.');
-
-		if (dot != NULL && strcmp(dot, suffix) == 0)
-			return e->d_name;
-	}
-	return NULL;
+	return unsent_links_make(&((struct linking *)job)->links);
 }
 
-static int count_files(struct disk_job *job)
+static void on_linked(struct disk_job *job, int result)
 {
-	DIR *dir = opendir(UNSENT_DIR);
-	int count = 0;
+	struct linking *l = (struct linking *)job;
 
-	(void)job;
-	if (dir == NULL)
-		return errno == ENOENT ? 0 : -errno;
-	while (next_file(dir, SUFFIX) != NULL)
-		count++;
-	closedir(dir);
-	return count;
-}
-
-static void on_counted(struct disk_job *job, int result)
-{
-	(void)job;
-	files.is_counting = false;
-	files.counted_ms = clock_mono_ms();
-	if (result >= 0)
-		files.count = (unsigned)result;
-}
-
-void unsent_files_open(const struct node *node)
-{
-	(void)node;
-	on_counted(NULL, count_files(NULL));
-}
-
-void unsent_files_tick(const struct node *node)
-{
-	static struct disk_job job;
-
-	(void)node;
-	if (files.count == 0 || files.is_counting ||
-	    clock_mono_ms() - files.counted_ms < COUNT_PERIOD_MS)
-		return;
-	files.is_counting = true;
-	job = (struct disk_job){ .what = "listing " UNSENT_DIR,
-				 .run = count_files,
-				 .done = on_counted };
-	disk_submit(DISK_STATE, &job);
-}
-
-static unsigned unsent_files_count(void)
-{
-	return files.count;
-}
-
-static int unsent_files_error(void)
-{
-	return clock_mono_ms() - files.failed_ms < ERROR_SHOWN_MS ? files.error : 0;
-}
-
-static int make_directory(void)
-{
-	if (mkdir(UNSENT_DIR, 0700) != 0 && errno != EEXIST)
-		return -errno;
-	const int parent = open(".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	const int err = parent >= 0 && fsync(parent) == 0 ? 0 : -errno;
-
-	if (parent >= 0)
-		close(parent);
-	return err;
-}
-
-static int replace_file(const char *path, const char *bytes, size_t len)
-{
-	struct newfile file;
-	int err = newfile_open(&file, path, "new");
-
-	if (err != 0)
-		return err;
-	err = io_write_all(file.fd, bytes, len);
-	if (err == 0)
-		return newfile_keep(&file);
-	newfile_drop(&file);
-	return err;
-}
-
-static int write_check(void)
-{
-	static const char script[] =
-		"local names = redis.call('SMEMBERS', KEYS[1])\n"
-		"if #names > 0 then\n"
-		"  return redis.error_reply('ERR a file is missing from the replay; ' ..\n"
-		"                           'not restored: ' .. table.concat(names, ', '))\n"
-		"end\n";
-	struct buf text = { 0 };
-
-	buf_printf(&text,
-		   "*2\r\n$6\r\nSELECT\r\n$1\r\n0\r\n"
-		   "*4\r\n$4\r\nEVAL\r\n$%zu\r\n%s\r\n$1\r\n1\r\n$%zu\r\n%s\r\n",
-		   strlen(script), script, strlen(UNFINISHED_KEY), UNFINISHED_KEY);
-	const int err = replace_file(CHECK_PATH, text.data, text.len);
-
-	buf_free(&text);
-	return err;
-}
-
-static int write_file(struct disk_job *job)
-{
-	const struct save *s = (struct save *)job;
-	int err = make_directory();
-
-	if (err == 0 && memmem(s->text.data, s->text.len, UNFINISHED_KEY, strlen(UNFINISHED_KEY)))
-		err = write_check();
-	return err != 0 ? err : replace_file(s->path, s->text.data, s->text.len);
-}
-
-static bool has_tags(const struct buf *text)
-{
-	static const char head[] = "*2\r\n$4\r\nECHO\r\n";
-
-	return text->len > strlen(head) && memcmp(text->data, head, strlen(head)) == 0;
-}
-
-static void on_written(struct disk_job *job, int result)
-{
-	struct save *s = (struct save *)job;
-	const bool is_released = result == 0 && !has_tags(&s->text);
-
-	if (is_released)
-		log_warn("writes of a former primary or of a lost disk were not applied; they are "
-			 "saved in %s",
-			 s->path);
-	else if (result != 0 && unsent_files_error() != -result)
-		log_error("cannot save the writes of a former primary in %s: %s", s->path,
+	if (result != 0 && link_error() != -result)
+		log_error("cannot save this node's unsent writes in " UNSENT_DIR "/: %s; it keeps "
+			  "them, and catches up once a retry succeeds",
 			  strerror(-result));
-	files.count += is_released;
-	files.error = -result;
-	files.failed_ms = clock_mono_ms();
-	s->head.offset = result == 0 ? s->head.total : 0;
-	if (role_status(s->node, ROLE_GOSSIP, 0).generation == s->generation)
-		role_send(s->node, ROLE_GOSSIP, 0, CONTROL_UNSENT, &s->head, sizeof(s->head), -1);
-	buf_free(&s->text);
-	mem_free(s);
+	unsent.link_error = -result;
+	unsent.linked_ms = clock_mono_ms();
+	unsent.has_news |= l->links.name[0] != '\0';
+	l->head.offset = result == 0 ? l->head.total : 0;
+	if (role_status(unsent.node, ROLE_GOSSIP, 0).generation == l->generation)
+		answer(l->head);
+	buf_free(&l->links.request);
+	mem_free(l);
 }
 
-static void save(const struct node *node, struct control_unsent head)
+static void begin_linking(const struct node *node, struct control_unsent head)
 {
-	struct save *s = mem_calloc(1, sizeof(*s));
-	const uint64_t now_ms = clock_real_ms();
+	struct linking *l = mem_calloc(1, sizeof(*l));
 
-	files.named_ms = now_ms > files.named_ms ? now_ms : files.named_ms + 1;
-	s->job = (struct disk_job){ .what = "writing to " UNSENT_DIR,
-				    .run = write_file,
-				    .done = on_written };
-	s->node = node;
-	s->generation = role_status(node, ROLE_GOSSIP, 0).generation;
-	s->head = head;
-	s->text = files.text;
-	files.text = (struct buf){ 0 };
-	snprintf(s->path, sizeof(s->path), UNSENT_DIR "/%" PRIu64 "%s", files.named_ms,
-		 has_tags(&s->text) ? PENDING_SUFFIX : SUFFIX);
-	disk_submit(DISK_STATE, &s->job);
-}
-
-static void send_tags(const struct node *node, struct control_unsent head)
-{
-	const size_t at = MIN(head.offset, files.tags.len);
-	const size_t len = MIN(files.tags.len - at, TAG_PIECE_BYTES);
-
-	head.offset = at + len < files.tags.len ? at + len : 0;
-	role_send_tail(node, ROLE_GOSSIP, 0, CONTROL_UNSENT, &head, sizeof(head),
-		       slice_of_buf(&files.tags).ptr + at, len);
-	if (head.offset == 0)
-		buf_free(&files.tags);
-}
-
-/* Without a readable directory, saving a write twice is better than never merging it. */
-static int collect_tags(struct disk_job *job)
-{
-	struct save *s = (struct save *)job;
-	DIR *dir = opendir(UNSENT_DIR);
-
-	if (dir == NULL)
-		return 0;
-	for (const char *name; (name = next_file(dir, PENDING_SUFFIX)) != NULL;)
-		(void)read_tags(dir, name, &s->text);
-	closedir(dir);
-	read_released_tags(&s->text);
-	return 0;
-}
-
-static int keep_tags(const uint64_t *tag, const uint64_t *end)
-{
-	struct buf all = { 0 };
-
-	read_released_tags(&all);
-	for (; tag < end; tag++) {
-		if (!(*tag & UNSENT_TAG_OF_TERM))
-			buf_append(&all, tag, sizeof(*tag));
-	}
-	const size_t len = MIN(all.len, RELEASED_TAG_BYTES_MAX);
-	const int err = len > 0 ? replace_file(TAGS_PATH, all.data + all.len - len, len) : 0;
-
-	buf_free(&all);
-	return err;
-}
-
-/* Returns the suffix that a pending file with these tags is to have. If a node is to lead with
- * only some of its writes, the operator has to see the others. */
-static const char *choose_suffix(const struct save *s, const uint64_t *tag, const uint64_t *end)
-{
-	bool has_all = true, has_any = false, leads = false;
-
-	for (; tag < end && (*tag & UNSENT_TAG_OF_TERM); tag++) {
-		const uint64_t present = s->term[unsent_tag_partition(*tag)];
-		const bool has = present == 0 || (present & ~UNSENT_TAG_LEADS) == *tag;
-
-		has_all &= has;
-		has_any |= has;
-		leads |= has && (present & UNSENT_TAG_LEADS);
-	}
-	if (leads)
-		return has_all ? APPLIED_SUFFIX : SUFFIX;
-	return has_any ? PENDING_SUFFIX : SUFFIX;
-}
-
-/* Returns 1 if the file stays pending, 0 if not, or -errno. */
-static int settle_file(struct save *s, DIR *dir, const char *name)
-{
-	struct buf tags = { 0 };
-	const bool has_commands = read_tags(dir, name, &tags);
-	const uint64_t *first = (const void *)slice_of_buf(&tags).ptr;
-	const uint64_t *end = first + tags.len / sizeof(*first);
-	const char *suffix = choose_suffix(s, first, end);
-	const bool releases = strcmp(suffix, SUFFIX) == 0;
-	const int err = releases ? keep_tags(first, end) : 0;
-	char target[NAME_MAX + 1];
-
-	buf_free(&tags);
-	if (err != 0 || strcmp(suffix, PENDING_SUFFIX) == 0)
-		return err != 0 ? err : 1;
-	snprintf(target, sizeof(target), "%.*s%s", (int)(strrchr(name, '.') - name), name, suffix);
-	if ((has_commands ? renameat(dirfd(dir), name, dirfd(dir), target)
-			  : unlinkat(dirfd(dir), name, 0)) != 0)
-		return -errno;
-	*(releases ? &s->released : &s->applied) += has_commands;
-	return fsync(dirfd(dir)) == 0 ? 0 : -errno;
-}
-
-static int settle_files(struct disk_job *job)
-{
-	struct save *s = (struct save *)job;
-	DIR *dir = opendir(UNSENT_DIR);
-	int err = 0;
-
-	if (dir == NULL)
-		return 0;
-	for (const char *name; (name = next_file(dir, PENDING_SUFFIX)) != NULL;) {
-		const int result = settle_file(s, dir, name);
-
-		if (result != 0 && s->text.len == 0)
-			wire_put_u64(&s->text, UNSENT_TAG_OF_TERM);
-		err = MIN(err, result);
-	}
-	closedir(dir);
-	return err;
-}
-
-static void on_collected(struct disk_job *job, int result)
-{
-	struct save *s = (struct save *)job;
-
-	if (s->released > 0)
-		log_warn("writes of a former primary were not applied; they are saved in %u files "
-			 "in " UNSENT_DIR,
-			 s->released);
-	if (s->applied > 0)
-		log_warn("the new primary has the writes that an earlier one had rejected, so "
-			 "do not replay " UNSENT_DIR "/*" APPLIED_SUFFIX);
-	if (result != 0) {
-		log_error("cannot save the writes of a former primary in " UNSENT_DIR ": %s",
-			  strerror(-result));
-		files.error = -result;
-		files.failed_ms = clock_mono_ms();
-	}
-	files.count += s->released;
-	buf_free(&files.tags);
-	files.tags = s->text;
-	if (role_status(s->node, ROLE_GOSSIP, 0).generation == s->generation)
-		send_tags(s->node, s->head);
-	mem_free(s);
-}
-
-/* On the queue of the saves, so that it finds a file that an earlier case has begun. */
-static void recall(const struct node *node, struct control_unsent head, struct wire terms)
-{
-	struct save *s = mem_calloc(1, sizeof(*s));
-
-	s->job = (struct disk_job){ .what = "reading " UNSENT_DIR,
-				    .run = terms.left > 0 ? settle_files : collect_tags,
-				    .done = on_collected };
-	while (terms.left >= sizeof(uint64_t)) {
-		const uint64_t tag = wire_u64(&terms);
-
-		s->term[unsent_tag_partition(tag)] = tag;
-	}
-	s->node = node;
-	s->generation = role_status(node, ROLE_GOSSIP, 0).generation;
-	s->head = head;
-	disk_submit(DISK_STATE, &s->job);
+	l->job = (struct disk_job){ .what = "linking the WAL into " UNSENT_DIR,
+				    .run = run_linking,
+				    .done = on_linked };
+	l->generation = role_status(node, ROLE_GOSSIP, 0).generation;
+	l->head = head;
+	l->links = (struct unsent_links){ node->dir_fd, node->shards, .request = unsent.request };
+	unsent.request = (struct buf){ 0 };
+	for (uint32_t i = 0; i < node->shards; i++)
+		l->links.durable_lsn[i] = node_shard_page(node, i)->log.stable;
+	disk_submit(DISK_DATA, &l->job);
 }
 
 void unsent_files_take(const struct node *node, const struct role_status *from,
@@ -431,39 +120,237 @@ void unsent_files_take(const struct node *node, const struct role_status *from,
 
 	(void)from;
 	memcpy(&head, msg->payload, sizeof(head));
-	if (head.total == 0) {
-		if (head.offset == 0)
-			recall(node, head,
-			       wire_of((struct slice){ msg->payload + sizeof(head), len }));
-		else
-			send_tags(node, head);
+	if (head.offset == 0)
+		buf_free(&unsent.request);
+	if (head.offset == unsent.request.len && head.offset + len <= head.total &&
+	    head.total <= UNSENT_REQUEST_BYTES_MAX && !is_switching_shards(node))
+		buf_append(&unsent.request, msg->payload + sizeof(head), len);
+	else
+		buf_free(&unsent.request);
+	head.offset = unsent.request.len;
+	if (head.offset == head.total && head.total > 0)
+		begin_linking(node, head);
+	else
+		answer(head);
+}
+
+/* ---- exporting them ---- */
+
+static void submit(const char *what, int (*run)(struct disk_job *job),
+		   void (*done)(struct disk_job *job, int result))
+{
+	unsent.is_busy = true;
+	unsent.job = (struct disk_job){ .what = what, .run = run, .done = done };
+	disk_submit(DISK_BULK, &unsent.job);
+}
+
+static void postpone_export(const char *error)
+{
+	log_error("cannot turn " UNSENT_DIR "/%s into a file of transactions: %s; the writes stay "
+		  "there, and it is tried again",
+		  unsent.found.unexported, error);
+	snprintf(unsent.export_error, sizeof(unsent.export_error), "%s", error);
+	unsent.backoff_ms = MIN(MAX(2 * unsent.backoff_ms, RETRY_MIN_MS), RETRY_MAX_MS);
+	unsent.retry_ms = clock_mono_ms() + unsent.backoff_ms;
+	unsent.is_busy = false;
+}
+
+/* Returns 1 if the output has transactions and is now NAME.resp, 0 if it has none, or -errno. */
+static int keep_output(int dir, const char *name)
+{
+	char output[PATH_BYTES], file[PATH_BYTES];
+	struct stat st = { 0 };
+
+	snprintf(output, sizeof(output), "%s/" UNSENT_OUTPUT_NAME, name);
+	snprintf(file, sizeof(file), "%s" UNSENT_SUFFIX, name);
+	const int fd = log_open_name(dir, output, O_RDONLY);
+
+	if (fd < 0)
+		return fd;
+	const int err = fstat(fd, &st) == 0 && fsync(fd) == 0 ? 0 : -errno;
+
+	close(fd);
+	if (err != 0)
+		return err;
+	if (st.st_size == 0)
+		return unlinkat(dir, output, 0) == 0 ? 0 : -errno;
+	return renameat(dir, output, dir, file) == 0 && fsync(dir) == 0 ? 1 : -errno;
+}
+
+/* Half a directory must not look like links that stay, so it first loses its name. */
+static int retire_links(int dir, const char *name)
+{
+	char path[PATH_BYTES];
+
+	if (!unsent.is_complete) {
+		snprintf(path, sizeof(path), "%s/" UNSENT_REQUEST_NAME, name);
+		return unlinkat(dir, path, 0) == 0 ? 0 : -errno;
+	}
+	snprintf(path, sizeof(path), "%s.old", name);
+	(void)log_remove_tree(dir, path);
+	if (renameat(dir, name, dir, path) != 0 || fsync(dir) != 0)
+		return -errno;
+	return log_remove_tree(dir, path);
+}
+
+static int finish_export(struct disk_job *job)
+{
+	const int dir = openat(unsent.node->dir_fd, UNSENT_DIR, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+
+	(void)job;
+	if (dir < 0)
+		return -errno;
+	const int kept = keep_output(dir, unsent.found.unexported);
+	const int err = kept < 0 ? kept : retire_links(dir, unsent.found.unexported);
+
+	close(dir);
+	return err != 0 ? err : kept;
+}
+
+static void on_export_finished(struct disk_job *job, int result)
+{
+	const char *name = unsent.found.unexported;
+
+	(void)job;
+	if (result < 0) {
+		postpone_export(strerror(-result));
 		return;
 	}
-	if (head.offset == 0)
-		buf_free(&files.text);
-	if (head.offset == files.text.len && head.offset + len <= head.total &&
-	    head.total <= UNSENT_TEXT_BYTES_MAX)
-		buf_append(&files.text, msg->payload + sizeof(head), len);
-	else
-		buf_free(&files.text);
-	head.offset = files.text.len;
-	if (head.offset == head.total)
-		save(node, head);
-	else
-		role_send(node, ROLE_GOSSIP, 0, CONTROL_UNSENT, &head, sizeof(head), -1);
+	if (result > 0)
+		log_warn("writes that a failover has lost are saved in " UNSENT_DIR
+			 "/%s" UNSENT_SUFFIX "; see bulkheadctl unsent list",
+			 name);
+	if (!unsent.is_complete)
+		log_warn("the WAL does not show all writes that this node drops; its earlier data "
+			 "stays in " UNSENT_DIR "/%s",
+			 name);
+	unsent.is_busy = false;
+	unsent.has_news = true;
+	unsent.export_error[0] = '\0';
+	unsent.backoff_ms = 0;
+}
+
+static void on_exporter_exit(const struct service *s)
+{
+	unsent.is_complete = s->exit_code == EX_OK;
+	if (unsent.is_complete || s->exit_code == UNSENT_EXIT_INCOMPLETE)
+		submit("completing a file in " UNSENT_DIR, finish_export, on_export_finished);
+	else if (!s->node->is_stopping)
+		postpone_export(s->exit_code == EX_IOERR ? "the disk is full or failing"
+							 : service_ending(s));
+}
+
+const struct service_calls unsent_calls = { .on_exit = on_exporter_exit };
+
+static void start_exporter(const struct node *node)
+{
+	char path[sizeof(node->dir) + PATH_BYTES];
+
+	snprintf(path, sizeof(path), "%s/" UNSENT_DIR "/%s", node->dir, unsent.found.unexported);
+	const struct launch launch = {
+		.args = { "--unsent", "--memory",
+			  DECIMAL(pool_limit(POOL_EXPORT, node->clock_page->memory.limit)),
+			  "--spare", "0", path },
+		.nice = EXPORTER_NICE,
+	};
+	const int err = service_spawn(node, SERVICE_UNSENT, &launch);
+
+	unsent.is_busy = true;
+	if (err != 0)
+		postpone_export(strerror(-err));
+}
+
+/* ---- what is there ---- */
+
+static int survey(struct disk_job *job)
+{
+	struct survey *s = &unsent.surveying;
+	const int fd = openat(unsent.node->dir_fd, UNSENT_DIR, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	DIR *dir = fd >= 0 ? fdopendir(fd) : NULL;
+	const int err = errno;
+
+	(void)job;
+	*s = (struct survey){ 0 };
+	if (dir == NULL) {
+		if (fd >= 0)
+			close(fd);
+		return err == ENOENT ? 0 : -err;
+	}
+	for (const struct dirent *e; (e = readdir(dir)) != NULL;) {
+		const enum unsent_kind kind = unsent_kind_of(fd, e->d_name);
+
+		s->finished += kind == UNSENT_FILE || kind == UNSENT_KEPT_LINKS;
+		if (kind == UNSENT_UNEXPORTED && strchr(e->d_name, '.') == NULL)
+			snprintf(s->unexported, sizeof(s->unexported), "%s", e->d_name);
+	}
+	closedir(dir);
+	return 0;
+}
+
+static void on_surveyed(struct disk_job *job, int result)
+{
+	const struct node *node = unsent.node;
+
+	(void)job;
+	unsent.is_busy = false;
+	unsent.surveyed_ms = clock_mono_ms();
+	if (result != 0)
+		return;
+	unsent.found = unsent.surveying;
+	if (unsent.found.unexported[0] == '\0')
+		unsent.export_error[0] = '\0';
+	else if (node->was_ready && !node->is_stopping && unsent.surveyed_ms >= unsent.retry_ms)
+		start_exporter(node);
+}
+
+/* A crash can leave links that were being made or removed. They keep old WAL files on the disk. */
+static void remove_leftovers(void)
+{
+	DIR *dir = opendir(UNSENT_DIR);
+
+	if (dir == NULL)
+		return;
+	for (const struct dirent *e; (e = readdir(dir)) != NULL;) {
+		const char *suffix = strchrnul(e->d_name, '.');
+
+		if (e->d_type == DT_DIR &&
+		    (strcmp(suffix, ".new") == 0 || strcmp(suffix, ".old") == 0))
+			(void)log_remove_tree(dirfd(dir), e->d_name);
+	}
+	closedir(dir);
+}
+
+void unsent_files_open(const struct node *node)
+{
+	unsent.node = node;
+	remove_leftovers();
+	on_surveyed(NULL, survey(NULL));
+}
+
+void unsent_files_tick(const struct node *node)
+{
+	const bool has_any = unsent.found.finished > 0 || unsent.found.unexported[0] != '\0';
+	const bool is_due = has_any && clock_mono_ms() - unsent.surveyed_ms >= SURVEY_PERIOD_MS;
+
+	if (unsent.is_busy || node->is_stopping || !(unsent.has_news || is_due))
+		return;
+	unsent.has_news = false;
+	submit("listing " UNSENT_DIR, survey, on_surveyed);
 }
 
 void unsent_files_check_health(const struct node *node, struct health *h)
 {
 	if (!node->was_ready)
 		return;
-	if (unsent_files_error() != 0)
-		health_add(h, HEALTH_UNSENT_WRITES, strerror(unsent_files_error()),
-			   "a former primary or a returning member cannot catch up, because its "
-			   "conflicting writes cannot be saved in " UNSENT_DIR "/");
-	if (unsent_files_count() > 0)
-		health_add(
-			h, HEALTH_UNSENT_WRITES, amount(unsent_files_count(), "files").text,
-			"writes of a former primary or of a lost disk were not applied; review the "
-			"files in " UNSENT_DIR "/ of the data directory, and remove them");
+	if (link_error() != 0)
+		health_add(h, HEALTH_UNSENT_WRITES, strerror(link_error()),
+			   "this node cannot catch up, because its unsent writes cannot be saved "
+			   "in " UNSENT_DIR "/");
+	if (unsent.export_error[0] != '\0')
+		health_add(h, HEALTH_UNSENT_WRITES, unsent.export_error,
+			   "unsent writes are saved in " UNSENT_DIR "/, but cannot be listed yet");
+	if (unsent.found.finished > 0)
+		health_add(h, HEALTH_UNSENT_WRITES, amount(unsent.found.finished, "files").text,
+			   "writes of a former primary or of a lost disk were set aside; see "
+			   "bulkheadctl unsent list, and replay or discard them");
 }

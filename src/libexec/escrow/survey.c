@@ -37,10 +37,6 @@ static bool is_synced(struct agent *a, unsigned shard)
 static bool owes_round(const struct agent *a, unsigned shard)
 {
 	const struct shardpage *page = a->shard[shard].page;
-	/* Its key_base may be that of a prepared transaction. */
-	if (shardpage_is_in_round(page) &&
-	    load(&page->round.vote) >> 1 == load(&page->round.staged))
-		return true;
 	for (unsigned s = 0; s < a->order.shards && shardpage_is_in_round(page); s++) {
 		if (a->shard[s].page->log.key_base > page->log.key_base)
 			return true;

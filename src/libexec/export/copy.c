@@ -203,6 +203,15 @@ bool copy_scan(struct copy *c, const struct source *s, copy_scan_fn *fn, void *a
 	return !ld.is_stopped;
 }
 
+void copy_scan_checkpoint(struct copy *c, const struct source *s, copy_scan_fn *fn, void *arg)
+{
+	struct loading ld = {
+		.copy = c, .first = BH_PARTITIONS, .last = BH_PARTITIONS - 1, .fn = fn, .arg = arg
+	};
+	if (s->checkpoint != 0)
+		load_checkpoint(&ld, s);
+}
+
 struct walk {
 	void (*visit)(void *arg, unsigned db, const struct entry *e);
 	void *arg;

@@ -13,6 +13,7 @@
  *   divide.c   the same data for another number of shards or placement rule
  *   builder.h  the same for a server that runs
  *   revert.c   the same data without an unfinished conversion for replication
+ *   unsent.c   the writes of a diverged node that its primary lacks
  */
 #ifndef BULKHEAD_LIBEXEC_EXPORT_EXPORT_LOCAL_H
 #define BULKHEAD_LIBEXEC_EXPORT_EXPORT_LOCAL_H
@@ -92,6 +93,8 @@ typedef bool copy_scan_fn(void *arg, const struct stored_effect *stored);
 /* Loads the source without its keys, and passes all its effects to `fn`, unless that is NULL.
  * Returns false if `fn` has ended the scan. */
 bool copy_scan(struct copy *c, const struct source *s, copy_scan_fn *fn, void *arg);
+/* The same for its checkpoint alone, if it has one. */
+void copy_scan_checkpoint(struct copy *c, const struct source *s, copy_scan_fn *fn, void *arg);
 /* Visits the keys of all visible databases. */
 void copy_each_key(const struct shard *sh,
 		   void (*visit)(void *arg, unsigned db, const struct entry *e), void *arg);
@@ -153,5 +156,12 @@ void divide_by_rule(int dir_fd, const struct source *sources, unsigned n, unsign
 /* Rewrites partly converted data as standalone data, as divide() does, and leaves any other alone.
  * Returns false if the data is a cluster member's. */
 bool revert_conversion(int dir_fd, const struct source *sources, unsigned n, unsigned shards);
+
+/* ---- unsent.c ---- */
+
+/* Reads the request in a directory of links (ipc/unsent.h), and creates the output beside it. */
+void unsent_open(int dir_fd, const char *dir, uint64_t memory);
+/* Writes the output. Returns false if it may lack a write. */
+bool unsent_export(const struct source *sources, unsigned shards);
 
 #endif

@@ -22,5 +22,8 @@ src_bulkhead_export_SOURCES = \
 	src/libexec/export/spool.c \
 	src/libexec/export/survey.c \
 	src/libexec/export/temp.c \
-	src/libexec/export/temp_heap.c
+	src/libexec/export/temp_heap.c \
+	src/libexec/export/unsent.c \
+	src/libexec/export/unsent_commands.c \
+	src/libexec/export/unsent_order.c
 src_bulkhead_export_LDADD = $(MESH_LIBS) $(SANDBOX_LIBS)

@@ -11,6 +11,8 @@
  *
  * With --verify it writes nothing, and only shows that the data loads.
  *
+ * With --unsent it reads the links of a diverged node, and writes transactions (unsent.c).
+ *
  * With --shards it divides the data of a server that is about to start anew (divide.c). The caller
  * has the server's lock. With --standalone too, it does so only to undo an unfinished conversion
  * (revert.c), and exits with 0 if the data is now a standalone node's. With --colocate, it
@@ -43,6 +45,7 @@
 #include "bulkhead/ipc/export.h"
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/ipc/reshard.h"
+#include "bulkhead/ipc/unsent.h"
 #include "bulkhead/ipc/version.h"
 #include "bulkhead/log/names.h"
 #include "bulkhead/log/newer.h"
@@ -67,6 +70,7 @@ struct export
 	bool is_running;
 	bool is_verifying;   /* no RDB file: the data is only loaded and counted */
 	bool is_reverting;   /* --standalone */
+	bool is_unsent;      /* no RDB file: DIR is in unsent/ */
 	bool has_lock;       /* the caller: nobody else changes the files */
 	uint64_t new_shards; /* no RDB file, but logs for so many shards; 0: not so */
 	const char *rule;    /* a new placement rule for those; NULL: the same */
@@ -393,6 +397,21 @@ static void verify(struct export *x)
 	put(text, (size_t)snprintf(text, sizeof(text), "Loaded %" PRIu64 " keys.\n", o.keys));
 }
 
+/* Each shard's WAL counts to its end: a part of a transaction is worth more than none. */
+static int export_unsent(struct export *x)
+{
+	open_dir(x);
+	count_shards(x);
+	(void)wal_use_rule(x->dir_fd);
+	for (unsigned i = 0; i < x->shards; i++) {
+		source_open(&x->sources[i], x->dir_fd, i, false);
+		source_open_log(&x->sources[i]);
+	}
+	unsent_open(x->dir_fd, x->dir, x->memory);
+	shut_in(x);
+	return unsent_export(x->sources, x->shards) ? EX_OK : UNSENT_EXIT_INCOMPLETE;
+}
+
 static void parse(struct export *x, int argc, char **argv)
 {
 	const struct cmdline_option options[] = {
@@ -400,6 +419,7 @@ static void parse(struct export *x, int argc, char **argv)
 		{ "stopped", .flag = &x->has_lock },
 		{ "verify", .flag = &x->is_verifying },
 		{ "standalone", .flag = &x->is_reverting },
+		{ "unsent", .flag = &x->is_unsent },
 		{ "to", .text = &x->to },
 		{ "colocate", .text = &x->rule },
 		{ "memory", .number = &x->memory, .min = 1, .max = UINT64_MAX },
@@ -423,6 +443,7 @@ static void parse(struct export *x, int argc, char **argv)
 		      "       bulkhead-export --stopped --shards N --colocate RULE\n"
 		      "                       --origin N DIR\n"
 		      "       bulkhead-export --verify DIR\n"
+		      "       bulkhead-export --unsent DIR\n"
 		      "(started by bulkheadd and bulkheadctl)");
 }
 
@@ -450,6 +471,8 @@ int main(int argc, char **argv)
 	parse(&x, argc, argv);
 	if (!x.is_running && !x.has_lock)
 		log_set_level(LOG_LEVEL_WARN); /* it speaks to a person */
+	if (x.is_unsent)
+		return export_unsent(&x);
 	if (x.snapshots != 0)
 		open_snapshots(&x);
 	else

@@ -13,7 +13,7 @@
  */
 #include "membership/unawaited.h"
 
-#include "bulkhead/crdt/history.h"
+#include "bulkhead/crdt/term.h"
 #include "bulkhead/store/tx.h"
 #include "state/lookup.h"
 #include "transport/channel.h"
@@ -142,9 +142,8 @@ void unawaited_note_saved(struct mesh *m, unsigned p)
 	m->partition[p].is_saved = true;
 	partset_add(&m->releasable, p);
 	events_log(m, true,
-		   "this node has saved its keys of partition %u in unsent/, since it may have "
-		   "writes that their origin has lost and that can no longer be merged",
-		   p);
+		   "this node has saved its data in unsent/, since it may have writes that their "
+		   "origin has lost and that can no longer be merged");
 }
 
 /* ---- writes ---- */

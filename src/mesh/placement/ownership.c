@@ -24,6 +24,7 @@
 #include "state/lookup.h"
 #include "sync/ack.h"
 #include "sync/definitions.h"
+#include "sync/diverged/divergence.h"
 #include "sync/inbox.h"
 #include "sync/libraries.h"
 #include "sync/repair.h"
@@ -358,6 +359,8 @@ static enum copy_state next_state(struct mesh *m, unsigned p, const struct situa
 	case COPY_RELEASING:
 		if (!is_replaced(m, p))
 			return partset_has(&h->complete, p) ? COPY_SERVING : COPY_INCOMING;
+		if (divergence_has(&m->divergence, p))
+			return COPY_RETIRING; /* no owner will confirm its unsent writes */
 		return h->factor != 0 && elapsed_us(m, h->since_us[p]) >= RETIRE_US ? COPY_RELEASING
 										    : h->state[p];
 	default:

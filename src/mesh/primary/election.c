@@ -27,8 +27,8 @@
 #include "primary/unmerged.h"
 #include "state/lookup.h"
 #include "sync/definitions.h"
-#include "sync/late/keeper.h"
-#include "sync/late/terms.h"
+#include "sync/diverged/divergence.h"
+#include "sync/diverged/terms.h"
 #include "sync/whole/group.h"
 #include "sync/whole/parts.h"
 #include "sync/whole/undo.h"
@@ -83,7 +83,7 @@ static bool may_have_confirmed(const struct mesh *m, const struct peer_link *l, 
 	const struct vector *ours = stored_get(&m->partition[p].applied),
 			    *theirs = stored_get(&l->report.latest[p]);
 	for (const struct span *s = theirs->span; s < theirs->span + theirs->count; s++) {
-		if (stamp_node(s->last) != l->peer->node_id && !vector_covers_span(ours, s))
+		if (span_node(s) != l->peer->node_id && !vector_covers_span(ours, s))
 			return true;
 	}
 	return false;
@@ -114,15 +114,11 @@ const struct peer_link *election_stalled_peer(const struct mesh *m, unsigned p)
 	return NULL;
 }
 
-/* Returns true if this node would have to fetch the peer's writes while clients wait. A former
- * primary has to wait for that peer's ruling too, so it leads only if the peer cannot. */
+/* Returns true if this node would have to fetch the peer's writes while clients wait. */
 static bool lags_behind(const struct mesh *m, const struct peer_link *l, unsigned p)
 {
-	const struct stance *theirs = &l->primary.stance;
-	if (terms_is_own_late(m, l, p))
-		return !l->primary.has_arrived || partset_has(&theirs->writing, p) ||
-		       (partset_has(&theirs->ready, p) && !priority_bars(m, p, l->peer->node_id));
-	return elapsed_us(m, l->report.target[p].since_us) > LAG_MAX_US;
+	return terms_has_diverged(m, l, p) ||
+	       elapsed_us(m, l->report.target[p].since_us) > LAG_MAX_US;
 }
 
 /* If every shard of every member is heard, the node gets the other parts before it leads, or else
@@ -182,6 +178,9 @@ static struct partset find_ready(const struct mesh *m)
 		return none;
 	if (election_lacks_parts(m) || election_member_in_other_mode(m) != 0)
 		return none;
+	/* Replacing a partition empties its shard's backlog, from which a primary sends. */
+	if (divergence_awaits_copy(m))
+		ready = partset_common(ready, &pr->active);
 	/* A transfer target still has to win the election. */
 	if (m->consensus != NULL && !pr->is_eligible)
 		return none;
@@ -457,8 +456,6 @@ static void activate(struct mesh *m)
 								  : !may_resume(m, p))
 			partset_remove(&confirmed, p);
 	}
-	if (!keeper_permits_leading(m, &confirmed))
-		return;
 	const struct partset unmarked = terms_mark(m, &confirmed);
 	confirmed = partset_without(confirmed, &unmarked);
 	if (partset_is_empty(&confirmed) || (!pr->is_spread && !partset_is_empty(&unmarked)))

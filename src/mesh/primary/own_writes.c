@@ -14,7 +14,7 @@
 #include "primary/own_writes.h"
 
 #include "bulkhead/base/panic.h"
-#include "bulkhead/crdt/history.h"
+#include "bulkhead/crdt/term.h"
 #include "bulkhead/mesh/own_writes.h"
 #include "primary/leaders.h"
 #include "primary/quorum.h"
@@ -104,7 +104,7 @@ static void find_losses(struct mesh *m, const struct peer_link *l)
 	PARTSET_EACH (p, &open) {
 		const struct mesh_partition *part = &m->partition[p];
 		const struct vector *history = stored_get(&l->report.latest[p]);
-		if (part->own_last == 0 || !vector_is_late(stored_get(&part->fed), history) ||
+		if (part->own_last == 0 || !vector_has_diverged(stored_get(&part->fed), history) ||
 		    vector_covers(history, part->own_last))
 			continue;
 		own->kept_us[p] =

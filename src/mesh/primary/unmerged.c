@@ -1,7 +1,7 @@
-/* Whose writes a new primary need not wait for (ADR 134, 159).
+/* Whose writes a new primary need not wait for (ADR 134, 248).
  *
  * It normally has all writes of the peers that it hears. It leads without a former primary's unsent
- * writes, which it judges later (sync/late/). The terms in the vectors decide that, not the clocks.
+ * writes (sync/diverged/). The terms in the vectors decide that, not the clocks.
  *
  * Nodes with the same term can have concurrent writes too, from `writers = any` or from a failover
  * under an earlier release. If two cannot merge each other's, neither could ever lead. The one that
@@ -13,7 +13,7 @@
 
 #include "membership/reach.h"
 #include "placement/ownership.h"
-#include "sync/late/terms.h"
+#include "sync/diverged/terms.h"
 #include "util/containers.h"
 
 enum { PATIENCE_US = 3000 * 1000 }; /* a short lack of memory is waited out */
@@ -85,11 +85,11 @@ void unmerged_assess(struct mesh *m)
 		struct peer_link *l = m->link[i];
 		l->primary.deferred = find_deferred(m, l);
 		PARTSET_EACH (p, &l->report.behind) {
-			const bool is_late = terms_is_own_late(m, l, p);
-			if (terms_is_peer_late(m, l, p) ||
-			    (is_late && FAULT_BREAKS("primary.latest")))
+			const bool has_diverged = terms_has_diverged(m, l, p);
+			if (terms_peer_has_diverged(m, l, p) ||
+			    (has_diverged && FAULT_BREAKS("primary.latest")))
 				partset_add(&l->primary.deferred, p);
-			else if (is_late)
+			else if (has_diverged)
 				partset_remove(&l->primary.deferred, p);
 		}
 	}

@@ -1,4 +1,4 @@
-/* The state of sync/definitions.c, sync/definition_acks.c and sync/late/displaced.c. */
+/* The state of sync/definitions.c and sync/definition_acks.c. */
 #ifndef BULKHEAD_MESH_STATE_DEFINITIONS_H
 #define BULKHEAD_MESH_STATE_DEFINITIONS_H
 
@@ -18,10 +18,6 @@ struct known_definition {
 	/* A newer state that a peer was asked for. */
 	struct definition_state awaited;
 	const struct peer_link *source; /* NULL: none */
-	/* Of a library (sync/late/displaced.c). */
-	uint64_t offerers[MESH_PEERS_MAX /
-			  64]; /* a bit for each peer slot that has offered `state` */
-	struct buf judged;     /* struct definition_state: those that this node has had or saved */
 };
 
 struct link_definitions {
@@ -38,23 +34,6 @@ struct known_definitions {
 	uint64_t passed;       /* to it, up to this change */
 	bool is_collected;     /* the table has had all definitions of one holder */
 	uint64_t lacking; /* a bit for each holder that lacks a definition; as of the last tick */
-};
-
-struct displaced_definitions {
-	/* At the latest meeting: the sum of the ranks, the time, the libraries' position. */
-	uint64_t ranks, met_ms, met_stamp;
-	bool is_collected; /* the table has reached that position */
-	uint64_t doubted;  /* its `changes` then */
-	struct buf due;    /* RESP that follows `text` */
-	struct buf text;
-	uint64_t texts;
-};
-
-struct link_displaced {
-	bool has_met;
-	bool has_ignored;   /* an offer, since they were last asked for */
-	bool awaits_end;    /* of the repeated offers */
-	uint64_t repeat_us; /* when a question is repeated; 0: none was asked */
 };
 
 struct definition_acks {

@@ -25,7 +25,7 @@
 #include "state/consensus.h"
 #include "state/crash.h"
 #include "state/definitions.h"
-#include "state/late.h"
+#include "state/diverged.h"
 #include "state/membership.h"
 #include "state/messages.h"
 #include "state/offsets.h"
@@ -332,11 +332,6 @@ struct peer_link {
 	uint32_t rate[BH_PARTITIONS]; /* placement/load.c */
 	struct link_read_barrier read_barrier;
 	struct link_definition_acks definition_acks;
-	struct link_displaced displaced;
-	struct link_unsent unsent;
-	struct link_keeper keeper;
-	struct stored_vector saved[BH_PARTITIONS]; /* by PEER_UNSENT_SAVED */
-	struct partset unsaved;                    /* those of them with must_save */
 	struct link_parts parts;
 };
 
@@ -413,12 +408,11 @@ struct repair {
 		REPAIR_COMPARES,
 		REPAIR_AWAITS_ANSWER,
 		REPAIR_ASKS_SOURCE,
-		REPAIR_SAVES,
-		REPAIR_SAVES_ALL,    /* instead of a copy: unawaited_must_save() */
 		REPAIR_AWAITS_PARTS, /* before `reference` is adopted */
 	} copy;
 	struct buf reference;
 	uint64_t since_us;  /* of REPAIR_AWAITS_PARTS */
+	bool replaces;      /* the attempt is for a partition that has diverged */
 	bool has_compared;  /* in this attempt, which then needs a copy */
 	bool has_outgrown;  /* a copy has not fitted, and the spool is still to be tried */
 	unsigned gaps;      /* comparisons that had to start over */
@@ -507,7 +501,7 @@ struct mesh {
 	struct routing routing;
 	struct load load;
 	struct primary primary;
-	struct late late;
+	struct divergence divergence;
 	struct parts parts;
 	struct group group;
 	struct loose loose;
@@ -523,7 +517,6 @@ struct mesh {
 	uint64_t warning[RECENT_WARNINGS], warnings; /* hashes of the last ones logged */
 	struct barrier barrier;
 	struct definition_acks definition_acks;
-	struct displaced_definitions displaced;
 };
 
 static inline const struct member *members_self(const struct mesh *m)

@@ -89,6 +89,7 @@ struct undo {
 	uint64_t lsn[BH_SHARDS_MAX];
 	bool is_used;        /* a saved partition has got a possible part */
 	const char *failure; /* a static text: why the file has to be given up */
+	bool lacks_disk;     /* the last attempt to write the file has failed */
 	bool must_reconnect;
 	unsigned shard; /* one that has rolled back */
 	/* Writes that no whole peer has had since that time; or 0. */
@@ -115,8 +116,6 @@ struct group {
 	unsigned leftover_rounds; /* until the writes of closed links have reached the workers */
 
 	enum { GROUP_UNSETTLED, GROUP_IDLE, GROUP_IN_ROUND } stage;
-	/* Of a joint round, until all shards have reported its outcome. It can outlast its case. */
-	enum { JOINT_NONE, JOINT_OPEN, JOINT_ENDED } joint;
 	uint64_t round, since_us;
 	uint64_t unanswered; /* a bit per shard */
 };

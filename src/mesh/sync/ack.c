@@ -13,6 +13,7 @@
 #include "sync/ack.h"
 
 #include "state/causal.h"
+#include "sync/diverged/divergence.h"
 #include "sync/whole/parts.h"
 #include "transport/durable.h"
 #include "util/containers.h"
@@ -64,7 +65,7 @@ void ack_on_pace(struct peer_link *l, struct wire *in)
 static const struct span *latest_span(const struct vector *v, unsigned node_id)
 {
 	for (uint64_t i = v->count; i-- > 0;) {
-		if (stamp_node(v->span[i].last) == node_id)
+		if (span_node(&v->span[i]) == node_id)
 			return &v->span[i];
 	}
 	return NULL;
@@ -76,7 +77,8 @@ static void send_acks(const struct mesh *m, struct peer_link *l)
 	size_t begin = 0;
 	const bool is_stuck = parts_are_stuck(m);
 	PARTSET_EACH (p, &l->ack.changed) {
-		if ((is_stuck || undo_may_revert(m, p)) && !FAULT_BREAKS("whole.ack"))
+		if (((is_stuck || undo_may_revert(m, p)) && !FAULT_BREAKS("whole.ack")) ||
+		    divergence_has(&m->divergence, p))
 			continue;
 		partset_remove(&l->ack.changed, p);
 		const struct span *span =

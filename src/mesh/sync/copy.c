@@ -11,18 +11,18 @@
  * throughout then. Without that room the diff goes to disk (spool.c). Strong mode makes room for a
  * copy instead (causal/room.c).
  *
+ * A partition that has diverged is not compared, but always takes the copy, which replaces it as in
+ * strong mode. Without room for both, the copy goes to disk.
+ *
  * Invariant: a partition has an attempt only in REPAIR_STATE. Whatever names another is dropped.
  */
 #include "sync/copy.h"
 
 #include "bulkhead/base/spill.h"
 #include "bulkhead/crdt/copy.h"
-#include "membership/unawaited.h"
 #include "sync/causal/room.h"
+#include "sync/diverged/divergence.h"
 #include "sync/inbox.h"
-#include "sync/late/displaced.h"
-#include "sync/late/fetch.h"
-#include "sync/late/terms.h"
 #include "sync/repair.h"
 #include "sync/spool.h"
 #include "sync/whole/group.h"
@@ -70,28 +70,30 @@ static bool take_status(const struct mesh *m, struct worker_channel *channel, st
 	return is_current(m, ret->partition, attempt);
 }
 
-/* The attempt ends with that, and the next one is the state sync. */
-static void begin_saving(struct mesh *m, unsigned p)
+/* The worker drops only writes that have been saved, and only for a copy of the same history. */
+static void ask_to_replace(struct mesh *m, unsigned p)
 {
-	struct buf *queue = &m->partition[p].channel->copy_requests.buf;
-	const size_t begin = worker_message_begin(queue, WORKER_DIFF_BEGIN);
+	struct mesh_partition *part = &m->partition[p];
+	struct buf *queue = &part->channel->copy_requests.buf;
+	const size_t begin = worker_message_begin(queue, WORKER_COPY_ASK);
 	wire_put_u8(queue, p);
-	wire_put_varint(queue, m->partition[p].repair.attempt);
-	wire_put_u8(queue, DIFF_OF_NOTHING);
+	wire_put_varint(queue, part->repair.attempt);
+	wire_put_vector(queue, stored_get(&part->fed));
+	wire_put_vector(queue, stored_get(&part->repair.source->report.latest[p]));
 	wire_end_section(queue, begin);
-	m->partition[p].repair.copy = REPAIR_SAVES_ALL;
 }
 
 void copy_begin(struct mesh *m, unsigned p)
 {
-	m->partition[p].repair.attempt = ++m->copy_attempts;
-	if (unawaited_must_save(m, p)) {
-		begin_saving(m, p);
-		return;
-	}
-	m->partition[p].repair.copy = REPAIR_ASKS_WORKER;
-	m->partition[p].repair.has_compared = false;
-	queue_request(m, WORKER_COPY_ASK, p);
+	struct repair *r = &m->partition[p].repair;
+	r->attempt = ++m->copy_attempts;
+	r->copy = REPAIR_ASKS_WORKER;
+	r->has_compared = false;
+	r->replaces = divergence_is_source(m, r->source, p);
+	if (r->replaces)
+		ask_to_replace(m, p);
+	else
+		queue_request(m, WORKER_COPY_ASK, p);
 }
 
 void copy_on_piece(struct mesh *m, struct peer_link *l, struct wire *in)
@@ -175,17 +177,17 @@ static bool adopt(struct mesh *m, unsigned p, struct slice reference)
 /* ---- comparisons ---- */
 
 /* The answers of release 0.4.0 can leave removed elements in place. Such a source sends its copy
- * instead, which goes to the spool if there is no room for it in memory. */
-static bool has_complete_answers(const struct repair *r)
+ * instead, as for a replacement. That goes to the spool if there is no room for it in memory. */
+static bool compares_keys(const struct repair *r)
 {
-	return (r->source->stream->remote.recoveries & PEER_HELLO_REMOVALS) != 0;
+	return !r->replaces && (r->source->stream->remote.recoveries & PEER_HELLO_REMOVALS) != 0;
 }
 
 static bool can_compare(const struct mesh *m, unsigned p, bool may_spool)
 {
 	const struct repair *r = &m->partition[p].repair;
 	return r->copy == REPAIR_ASKS_WORKER && !r->has_compared && m->consensus == NULL &&
-	       m->partition[p].channel->has_reported && (has_complete_answers(r) || may_spool);
+	       m->partition[p].channel->has_reported && (compares_keys(r) || may_spool);
 }
 
 static void retry_soon(struct mesh *m, unsigned p)
@@ -208,11 +210,7 @@ static void begin_comparison(struct mesh *m, unsigned p, bool may_spool)
 	size_t begin = worker_message_begin(queue, WORKER_DIFF_BEGIN);
 	wire_put_u8(queue, p);
 	wire_put_varint(queue, r->attempt);
-	wire_put_u8(queue, has_complete_answers(r) ? may_spool : DIFF_OF_COPY);
-	if (may_spool && terms_saved(m, r->source, p) != NULL) {
-		wire_put_vector(queue, terms_saved(m, r->source, p));
-		wire_put_u8(queue, partset_has(&r->source->unsaved, p));
-	}
+	wire_put_u8(queue, compares_keys(r) ? may_spool : DIFF_OF_COPY);
 	wire_end_section(queue, begin);
 }
 
@@ -276,18 +274,6 @@ static void ask_for_spooled_copy(struct mesh *m, unsigned p, struct wire *progre
 	send_offset(r, p, true, id, offset);
 }
 
-static void continue_saving(struct mesh *m, unsigned p, unsigned stage, struct slice text)
-{
-	displaced_queue_text(m, text);
-	if (stage == DIFF_SAVING) {
-		queue_request(m, WORKER_DIFF_SAVE, p);
-		return;
-	}
-	if (stage == DIFF_SPOOLED)
-		unawaited_note_saved(m, p);
-	retry_soon(m, p);
-}
-
 void copy_on_comparison(struct mesh *m, struct worker_channel *channel, struct wire *in)
 {
 	struct status status;
@@ -303,21 +289,8 @@ void copy_on_comparison(struct mesh *m, struct worker_channel *channel, struct w
 	const unsigned stage = wire_u8(&rest);
 	const uint64_t id = wire_u64(&rest);
 	const struct slice spooled = wire_bytes(&rest);
-	if (r->copy == REPAIR_SAVES_ALL) {
-		continue_saving(m, p, stage, wire_bytes(&rest));
-		return;
-	}
 	if (spool_is_reserved(m, p))
 		spool_append(m, id, spooled, stage == DIFF_SPOOLED);
-	late_save_doubts(m, p, wire_bytes(&rest));
-	if (stage == DIFF_SAVING) {
-		end_request(r->source, p, true);
-		r->copy = REPAIR_SAVES;
-		queue_request(m, WORKER_DIFF_SAVE, p);
-		return;
-	}
-	if (r->copy == REPAIR_SAVES)
-		partset_remove(&r->source->unsaved, p);
 	if (stage == DIFF_COPYING) {
 		ask_for_spooled_copy(m, p, &rest);
 		return;
@@ -356,7 +329,7 @@ static bool spares_clients(const struct mesh *m, unsigned p)
 static bool can_turn_to_spool(const struct mesh *m, unsigned p)
 {
 	const struct repair *r = &m->partition[p].repair;
-	return r->has_compared && !r->has_outgrown && r->refusal == REFUSAL_NONE &&
+	return (r->has_compared || r->replaces) && !r->has_outgrown && r->refusal == REFUSAL_NONE &&
 	       m->spool.stage != SPOOL_NO_FILE;
 }
 
@@ -367,7 +340,7 @@ void copy_on_status(struct mesh *m, struct worker_channel *channel, struct wire 
 		return;
 	struct wire rest = status.rest;
 	const unsigned p = status.partition, refusal = status.refusal, stage = wire_u8(&rest);
-	const bool needs_copy = wire_u8(&rest) != 0;
+	const bool needs_copy = wire_u8(&rest) != 0 || m->partition[p].repair.replaces;
 	const uint64_t crowded_bytes = wire_varint(&rest), offset = wire_varint(&rest);
 	struct repair *r = &m->partition[p].repair;
 	if (!wire_require(in, !rest.is_bad))
@@ -379,14 +352,11 @@ void copy_on_status(struct mesh *m, struct worker_channel *channel, struct wire 
 		return;
 	bool is_crowded =
 		stage == COPY_RECEIVING && crowded_bytes > m->node_memory / COPY_LARGE_SHARE;
-	const bool needs_spool = spool_blocks(m, p) || terms_saved(m, r->source, p) != NULL;
-	/* Such a late state would be refused from the spool too, even with more memory by now. */
-	const bool was_short = (r->refusal == REFUSAL_MEMORY || r->has_outgrown) &&
-			       !late_needs_one_transaction(m, r->source, p);
+	const bool needs_spool = spool_blocks(m, p);
+	const bool was_short = r->refusal == REFUSAL_MEMORY || r->has_outgrown;
 	const bool lacks_room = is_crowded || refusal == REFUSAL_MEMORY || was_short || needs_spool;
 	const bool may_spool = lacks_room && m->spool.stage != SPOOL_NO_FILE;
-	/* A late node may still have a large value that this one has removed. */
-	const bool compares = needs_copy || needs_spool || late_awaits_state(m, r->source, p);
+	const bool compares = needs_copy || needs_spool;
 	if ((refusal == REFUSAL_NONE || refusal == REFUSAL_MEMORY) && offset == 0 && compares &&
 	    can_compare(m, p, may_spool)) {
 		begin_comparison(m, p, may_spool);
@@ -424,8 +394,7 @@ static void feed(struct mesh *m, struct worker_channel *channel)
 		unsigned type = wire_u8(&message);
 		const struct slice fields = { message.at, message.left };
 		unsigned p = wire_u8(&message);
-		const bool awaits_files = spool_is_reserved(m, p) || type == WORKER_DIFF_SAVE;
-		if (spool_is_behind(m, p) || (awaits_files && late_is_saving(m)))
+		if (spool_is_behind(m, p))
 			return;
 		if (is_current(m, p, wire_varint(&message))) {
 			channel_put(channel, type, fields);

@@ -11,8 +11,7 @@
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/crdt/library.h"
-#include "sync/late/displaced.h"
-#include "sync/late/flushes.h"
+#include "sync/diverged/flushes.h"
 #include "util/events.h"
 
 static bool is_library(struct wire notice)
@@ -94,7 +93,6 @@ static void free_entry(struct known_definition *e)
 {
 	buf_free(&e->name);
 	buf_free(&e->body);
-	buf_free(&e->judged);
 }
 
 void definitions_free(struct mesh *m)
@@ -104,7 +102,6 @@ void definitions_free(struct mesh *m)
 			free_entry(e);
 		mem_free(m->definitions[kind].entry);
 	}
-	displaced_free(m);
 }
 
 static bool is_obsolete(const struct mesh *m, const struct definition_state *state)
@@ -118,11 +115,9 @@ static bool is_obsolete(const struct mesh *m, const struct definition_state *sta
 void definitions_replace(struct mesh *m, struct known_definition *e,
 			 const struct definition_notice *n)
 {
-	displaced_note_held(m, e);
 	e->state = n->state;
 	e->changed = ++m->definitions[e->kind].changes;
 	e->holders = e->passes = 0;
-	memset(e->offerers, 0, sizeof(e->offerers));
 	buf_free(&e->body);
 	if (n->state.is_present)
 		definition_notice_put(&e->body, n);
@@ -180,10 +175,6 @@ static bool has_arrived(const struct mesh *m, enum definition_kind kind)
 
 bool definitions_have_arrived(const struct mesh *m)
 {
-	for (unsigned i = 0; i < m->links; i++) {
-		if (displaced_lacks_offers(m->link[i]))
-			return false;
-	}
 	return has_arrived(m, DEFINITION_LIBRARY) && has_arrived(m, DEFINITION_USER);
 }
 
@@ -210,7 +201,6 @@ void definitions_tick(struct mesh *m)
 {
 	for (unsigned kind = 0; kind < DEFINITION_KINDS; kind++)
 		review(m, kind);
-	displaced_tick(m);
 	flushes_tick(m);
 }
 
@@ -233,14 +223,6 @@ static void put_to_peer(struct peer_link *l, enum definition_kind kind,
 	wire_end_section(link_out(l), begin);
 }
 
-void definitions_put_offer(struct peer_link *l, const struct known_definition *e,
-			   const struct definition_state *s)
-{
-	struct definition_notice offer = definitions_offer(e);
-	offer.state = *s;
-	put_to_peer(l, e->kind, &offer);
-}
-
 static void send_offers(const struct mesh *m, struct peer_link *l, enum definition_kind kind)
 {
 	const struct known_definitions *all = &m->definitions[kind];
@@ -249,8 +231,9 @@ static void send_offers(const struct mesh *m, struct peer_link *l, enum definiti
 	if ((sent->offered == all->changes && !is_end_due) || !link_has_room(l, OUTPUT_BYTES_MAX))
 		return;
 	EACH_DEFINITION (e, all) {
+		const struct definition_notice offer = definitions_offer(e);
 		if (e->changed > sent->offered)
-			definitions_put_offer(l, e, &e->state);
+			put_to_peer(l, kind, &offer);
 	}
 	sent->offered = all->changes;
 	if (is_end_due)
@@ -260,15 +243,12 @@ static void send_offers(const struct mesh *m, struct peer_link *l, enum definiti
 
 void definitions_send(struct mesh *m, struct peer_link *l)
 {
-	displaced_send(m, l);
 	for (unsigned kind = 0; kind < DEFINITION_KINDS; kind++)
 		send_offers(m, l, kind);
 }
 
 bool definitions_are_offered(const struct peer_link *l, enum definition_kind kind)
 {
-	if (kind == DEFINITION_LIBRARY && displaced_lacks_offers(l))
-		return false;
 	return l->definitions[kind].has_received_end || FAULT_BREAKS("libraries.end");
 }
 
@@ -300,13 +280,7 @@ static void on_news(struct mesh *m, struct peer_link *l, struct known_definition
 		    struct definition_notice n)
 {
 	const bool is_of_library = e->kind == DEFINITION_LIBRARY;
-	if (is_of_library && displaced_postpones(m, l))
-		return;
 	flushes_on_peer_notice(m, e, &n.state);
-	if (is_of_library && displaced_keeps(m, l, e)) {
-		await_state(e, l, &n.state);
-		return;
-	}
 	if (flushes_remove(m, e, &n.state) || !learn(m, e, &n))
 		return;
 	if (is_of_library && n.state.version > m->now.wall_ms + CLOCK_SET_BACK_MS)
@@ -322,15 +296,10 @@ static void on_news(struct mesh *m, struct peer_link *l, struct known_definition
 void definitions_on_peer_notice(struct mesh *m, struct peer_link *l, unsigned kind, struct wire *in)
 {
 	struct definition_notice n;
-	if (kind == DEFINITION_DISPLACED) {
-		displaced_on_peer_notice(m, l, in);
-		return;
-	}
 	if (!wire_require(in, kind < DEFINITION_KINDS))
 		return;
 	if (in->left == 0) {
 		l->definitions[kind].has_received_end = true;
-		l->displaced.awaits_end &= kind != DEFINITION_LIBRARY;
 		return;
 	}
 	if (!definitions_read_notice(kind, in, &n) ||
@@ -345,14 +314,13 @@ void definitions_on_peer_notice(struct mesh *m, struct peer_link *l, unsigned ki
 	}
 	if (is_news(m, e, &n.state))
 		on_news(m, l, e, n);
-	displaced_note_offer(m, l, e, &n.state);
 }
 
 /* Another peer may have offered the same state, and asked whether it has arrived. That peer asks
  * again, after its body. */
 void definitions_close_link(struct mesh *m, const struct peer_link *l)
 {
-	bool was_source = displaced_lacks_offers(l);
+	bool was_source = false;
 	for (unsigned kind = 0; kind < DEFINITION_KINDS; kind++) {
 		EACH_DEFINITION (e, &m->definitions[kind]) {
 			was_source |= e->source == l;

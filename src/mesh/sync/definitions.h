@@ -30,8 +30,6 @@ void definitions_free(struct mesh *m);
 
 void definitions_on_peer_notice(struct mesh *m, struct peer_link *l, unsigned kind,
 				struct wire *in);
-void definitions_put_offer(struct peer_link *l, const struct known_definition *e,
-			   const struct definition_state *s);
 void definitions_send(struct mesh *m, struct peer_link *l);
 /* Returns false while the peer may have definitions that this node is about to hear of. */
 bool definitions_are_offered(const struct peer_link *l, enum definition_kind kind);

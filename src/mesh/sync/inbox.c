@@ -5,8 +5,7 @@
  * not move either, they are discarded so that the other partitions go on. That is always safe: the
  * vectors still show the lag, and repair.c fetches the deltas again.
  *
- * A former primary's unsent deltas are dropped: the primary fetches its state instead (late/), and
- * forwards the merge.
+ * A former primary's unsent deltas are dropped (diverged/terms.c).
  *
  * Deltas that wait for a state get extra room, since fetching them again may take another state.
  *
@@ -22,7 +21,8 @@
 #include "sync/causal/cuts.h"
 #include "sync/causal/pending.h"
 #include "sync/causal/replace.h"
-#include "sync/late/terms.h"
+#include "sync/diverged/divergence.h"
+#include "sync/diverged/terms.h"
 #include "sync/repair.h"
 #include "sync/spool.h"
 #include "sync/whole/group.h"
@@ -32,22 +32,22 @@
 
 enum { STUCK_US = 250 * 1000, PIECES_US = 5000 * 1000 };
 
-enum verdict { VERDICT_KNOWN, VERDICT_USABLE, VERDICT_EARLY, VERDICT_OVERLAP, VERDICT_LATE };
+enum verdict { VERDICT_KNOWN, VERDICT_USABLE, VERDICT_EARLY, VERDICT_OVERLAP, VERDICT_UNSENT };
 
 static enum verdict judge(const struct mesh *m, const struct delta *delta)
 {
 	const struct vector *fed = stored_get(&m->partition[delta->partition].fed);
 	if (replace_blocks(m, delta->partition) || spool_blocks(m, delta->partition) ||
-	    m->undo.stage == UNDO_RESTORING)
+	    divergence_has(&m->divergence, delta->partition) || m->undo.stage == UNDO_RESTORING)
 		return VERDICT_EARLY;
 	if (vector_conflicts(fed, &delta->span))
 		return VERDICT_OVERLAP;
 	if (vector_covers(fed, delta->span.last))
 		return VERDICT_KNOWN;
-	if (!delta_follows(delta, fed) || terms_hold_delta(m, delta) ||
+	if (!vector_includes(fed, &delta->context) || terms_hold_delta(m, delta) ||
 	    unawaited_blocks_delta(m, delta))
 		return VERDICT_EARLY;
-	return terms_refuse_delta(m, delta) ? VERDICT_LATE : VERDICT_USABLE;
+	return terms_refuse_delta(m, delta) ? VERDICT_UNSENT : VERDICT_USABLE;
 }
 
 /* Returns false if the delta has to be held. */
@@ -74,7 +74,7 @@ static bool feed(struct mesh *m, struct peer_link *l, const struct delta *delta,
 	     !group_defer_delta(m, l, delta, bytes)))
 		channel_put_delta(part->channel, bytes);
 	if (verdict == VERDICT_USABLE) {
-		stored_add_delta(&part->fed, delta);
+		stored_add(&part->fed, &delta->span);
 		partset_add(&m->releasable, delta->partition);
 	}
 	partset_remove(&l->inbox.stuck, delta->partition);
@@ -90,8 +90,6 @@ static bool on_delta(struct mesh *m, struct peer_link *l, struct slice bytes, bo
 		return true;
 	if (is_part)
 		parts_on_part(l, &delta);
-	if (delta.base.len > 0 && delta.form != DELTA_PIECE)
-		parts_note_disorder(l); /* the stream does not mark the parts of a joint round */
 	struct fifo *held = &l->inbox.held[delta.partition];
 	uint64_t before = fifo_len(held);
 	if (before > 0 || !feed(m, l, &delta, bytes)) {

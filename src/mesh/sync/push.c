@@ -171,11 +171,11 @@ static bool replay_takes(const struct mesh *m, struct link_push *push, const str
 		return false;
 	const unsigned p = delta.partition;
 	const struct vector *theirs = stored_get(&push->theirs[p]);
-	if (!delta_follows(&delta, theirs)) {
+	if (!vector_includes(theirs, &delta.context)) {
 		push->resume[p] = min_u64(push->resume[p], r->cursor->position);
 		return false;
 	}
-	stored_add_delta(&push->theirs[p], &delta);
+	stored_add(&push->theirs[p], &delta.span);
 	return true;
 }
 
@@ -234,7 +234,7 @@ static bool will_send(const struct batch *b, const struct cursor *c,
 	    partset_has(&b->link->ownership.wants, record->payload.ptr[0]))
 		return delta_decode(record->payload, ret);
 	return is_pulled(b->m, push, record->payload, ret) &&
-	       delta_follows(ret, stored_get(&push->theirs[ret->partition]));
+	       vector_includes(stored_get(&push->theirs[ret->partition]), &ret->context);
 }
 
 /* Sends the frame's next piece, or skips a delta. Returns false if that has been overwritten. */

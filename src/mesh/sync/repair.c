@@ -20,9 +20,9 @@
 #include "sync/causal/replace.h"
 #include "sync/causal/room.h"
 #include "sync/copy.h"
+#include "sync/diverged/divergence.h"
 #include "sync/inbox.h"
-#include "sync/late/fetch.h"
-#include "sync/late/terms.h"
+#include "sync/diverged/terms.h"
 #include "sync/spool.h"
 #include "sync/whole/group.h"
 #include "transport/channel.h"
@@ -43,6 +43,7 @@ static void finish(struct mesh *m, unsigned p)
 	m->partition[p].repair.stage = REPAIR_NONE;
 	m->partition[p].repair.source = NULL;
 	m->partition[p].repair.attempt = 0;
+	m->partition[p].repair.replaces = false;
 	partset_remove(&m->repairing, p);
 }
 
@@ -102,7 +103,8 @@ enum refusal repair_refusal(const struct mesh *m, const struct peer_link *l)
 		if (partset_has(&l->report.behind, p))
 			return m->partition[p].repair.refusal;
 	}
-	return REFUSAL_NONE;
+	return m->undo.lacks_disk && !partset_is_empty(&l->report.behind) ? REFUSAL_DISK
+									  : REFUSAL_NONE;
 }
 
 static void resume(struct mesh *m, unsigned p)
@@ -202,17 +204,27 @@ void repair_note_state(struct mesh *m, struct peer_link *l, unsigned p)
 		clear_needs_state(m->link[i], p);
 }
 
-void repair_feed_state(struct mesh *m, struct peer_link *l, const struct vector *v,
+static void feed_state(struct mesh *m, struct peer_link *l, const struct vector *v,
 		       struct buf *state)
 {
 	const unsigned p = (uint8_t)state->data[0];
 	struct mesh_partition *part = &m->partition[p];
 	if (!causal_defer(m, WORKER_STATE_PUT, slice_of_buf(state)) &&
-	    (l == NULL || !group_defer_state(m, l, slice_of_buf(state))))
+	    !group_defer_state(m, l, slice_of_buf(state)))
 		channel_put_state(part->channel, state);
 	part->channel->wants_poll = true;
 	stored_join(&part->fed, v);
 	partset_add(&m->releasable, p);
+}
+
+/* No round can hold it, and `fed` follows only when the worker has reported the new vector. */
+static void feed_replacement(struct mesh *m, struct peer_link *l, unsigned p, struct buf *state)
+{
+	struct mesh_partition *part = &m->partition[p];
+	group_note_bypass(m, l, p);
+	channel_put_state(part->channel, state);
+	part->channel->wants_poll = true;
+	part->repair.retry_us = m->now.mono_us + TICK_US;
 }
 
 /* A state that arrives after its request was given up is still used if there is room, except in
@@ -227,23 +239,29 @@ bool repair_merge_state(struct mesh *m, struct peer_link *l, struct buf *state)
 	struct mesh_partition *part = &m->partition[p];
 	if (!partset_has(&m->ownership.wants, p))
 		return true;
-	if (part->repair.source == l && part->repair.stage == REPAIR_STATE)
+	const bool is_awaited = part->repair.source == l && part->repair.stage == REPAIR_STATE;
+	const bool replaces =
+		is_awaited && part->repair.replaces && state_is_reference(slice_of_buf(state));
+	if (is_awaited)
 		finish(m, p);
 	else if (m->consensus != NULL || !channel_has_room(part->channel, OUTPUT_BYTES_MAX))
 		return true;
 	repair_note_state(m, l, p);
-	if (vector_includes(stored_get(&part->fed), &v) && !replace_is_due(m, p))
-		return true;
-	if (!unawaited_blocks_vector(m, p, &v) && !late_takes_state(m, l, &v, state))
-		repair_feed_state(m, l, &v, state);
+	if (replaces)
+		feed_replacement(m, l, p, state);
+	else if ((!vector_includes(stored_get(&part->fed), &v) || replace_is_due(m, p)) &&
+		 !unawaited_blocks_vector(m, p, &v) && !terms_refuse_state(m, p, &v) &&
+		 !divergence_has(&m->divergence, p))
+		feed_state(m, l, &v, state);
 	return true;
 }
 
+/* In causal mode, a primary's gate may stay closed until a node that has diverged has its copy. */
 static bool is_responsive(const struct mesh *m, const struct peer_link *l, unsigned p)
 {
 	return elapsed_us(m, l->stream->received_us) < SILENCE_US &&
 	       !report_shard(l, p)->is_stalled &&
-	       ((causal_is_source(m, l) && !l->parts.may_undo) || late_awaits_state(m, l, p));
+	       (causal_is_source(m, l) || divergence_has(&m->divergence, p)) && !l->parts.may_undo;
 }
 
 /* Returns true if the link's target has writes that will not arrive by themselves. */
@@ -252,19 +270,19 @@ static bool is_overdue(const struct mesh *m, const struct peer_link *l, unsigned
 	const struct target *target = &l->report.target[p];
 	if (replace_is_due(m, p))
 		return true;
-	if (late_awaits_state(m, l, p) || terms_saved(m, l, p) != NULL)
-		return partset_has(&l->report.behind, p);
+	if (divergence_has(&m->divergence, p))
+		return partset_has(&l->report.behind, p) && divergence_is_source(m, l, p);
 	if (!partset_has(&l->report.behind, p) || elapsed_us(m, target->since_us) < GRACE_US ||
 	    terms_differ(m, l, p))
 		return false;
 	if (terms_apply(m) && stored_includes(&m->partition[p].fed, &l->report.latest[p]))
-		return false; /* the peer has withdrawn the target's writes, and will reconnect */
+		return false; /* the peer has dropped the target's writes, and will reconnect */
 	const struct vector *fed = stored_get(&m->partition[p].fed), *v = causal_goal(m, l, p);
 	bool is_missing = false;
 	for (uint64_t i = 0; i < v->count; i++) {
 		if (vector_covers_span(fed, &v->span[i]))
 			continue;
-		const struct peer_link *origin = link_of_node(m, stamp_node(v->span[i].last));
+		const struct peer_link *origin = link_of_node(m, span_node(&v->span[i]));
 		uint64_t stamp_ms = tx_stamp_ms(v->span[i].last);
 		/* pushed_ms follows the clock, so it says nothing after that was set back. */
 		if (origin != NULL && is_responsive(m, origin, p) &&
@@ -312,13 +330,16 @@ static void start(struct mesh *m, unsigned p, unsigned *states)
 		repair_pause(m, p, REFUSAL_DISK, causal_goal(m, l, p), false);
 		return;
 	}
-	if (!partset_has(&l->repair.needs_state, p) && !replace_is_due(m, p) &&
-	    !late_awaits_state(m, l, p)) {
+	const bool replaces = replace_is_due(m, p) || divergence_has(&m->divergence, p);
+	if (!partset_has(&l->repair.needs_state, p) && !replaces) {
 		partset_add(&l->repair.to_pull, p);
 		r->stage = REPAIR_PULL;
+	} else if (!replaces && unawaited_must_save(m, p)) {
+		m->divergence.must_save_all = true;
+		return;
 	} else if (*states < STATES_IN_FLIGHT_MAX) {
 		if (*states == 0 && l->repair.synced == 0 && r->refusal == REFUSAL_NONE &&
-		    !replace_is_due(m, p) && !late_awaits_state(m, l, p))
+		    !replaces)
 			events_log(m, false,
 				   "peer %s: state sync from node %u, whose backlog no longer "
 				   "has the missing writes",
@@ -329,6 +350,7 @@ static void start(struct mesh *m, unsigned p, unsigned *states)
 					 "raise peer-backlog-size on that peer");
 		++*states;
 		m->next_repair = p + 1;
+		r->source = l;
 		copy_begin(m, p);
 		repair_hold_deltas(m, p, 0);
 		r->stage = REPAIR_STATE;

@@ -13,10 +13,6 @@ void repair_hold_deltas(struct mesh *m, unsigned p, uint64_t state_bytes);
 void repair_release_deltas(struct mesh *m, unsigned p);
 /* Returns false if the state is malformed. May take over its memory. */
 bool repair_merge_state(struct mesh *m, struct peer_link *l, struct buf *state);
-/* Passes a state with that vector to its worker. May take over its memory. `l` is its source, or
- * NULL for one that has been judged. */
-void repair_feed_state(struct mesh *m, struct peer_link *l, const struct vector *v,
-		       struct buf *state);
 /* Gives up the partition's current attempt, if any; another follows if it still lags. */
 void repair_cancel(struct mesh *m, unsigned p);
 /* The partition cannot apply its next delta, so it needs a state. */

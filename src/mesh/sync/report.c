@@ -207,7 +207,7 @@ static void note_own_stamps(struct mesh *m, unsigned p, const struct vector *v)
 {
 	struct mesh_partition *part = &m->partition[p];
 	for (const struct span *s = v->span; s < v->span + v->count; s++) {
-		if (stamp_node(s->last) != m->self.node_id)
+		if (span_node(s) != m->self.node_id)
 			continue;
 		part->own_reported = max_u64(part->own_reported, s->last);
 		if (!vector_covers(stored_get(&part->fed), s->last))

@@ -15,7 +15,6 @@
 #include "bulkhead/base/panic.h"
 #include "membership/members.h"
 #include "state/lookup.h"
-#include "sync/late/fetch.h"
 #include "sync/records.h"
 #include "sync/repair.h"
 #include "sync/whole/group.h"
@@ -123,7 +122,7 @@ static bool is_permitted(struct mesh *m, struct spool *s)
 void spool_ask_group(struct mesh *m, struct peer_link *l, unsigned p)
 {
 	struct spool *s = &m->spool;
-	if (s->stage != SPOOL_SYNCING || s->partition != p || late_awaits_state(m, l, p))
+	if (s->stage != SPOOL_SYNCING || s->partition != p)
 		return;
 	group_expect_bypass(l);
 	s->source = l;

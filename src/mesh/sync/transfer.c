@@ -8,6 +8,7 @@
 #include "sync/transfer.h"
 
 #include "bulkhead/crdt/copy.h"
+#include "sync/diverged/terms.h"
 #include "sync/repair.h"
 #include "transport/channel.h"
 #include "transport/flow.h"
@@ -191,16 +192,19 @@ static uint64_t unacked_max(const struct mesh *m)
 	return min_u64(max_u64(share, UNACKED_BYTES_MIN), UNACKED_BYTES_MAX);
 }
 
-/* Returns BH_PARTITIONS if the peer can be sent nothing from this worker now. */
-static unsigned choose_partition(const struct mesh *m, struct link_transfer *t,
+/* Returns BH_PARTITIONS if the peer can be sent nothing from this worker now. A primary of release
+ * 0.4.0 asks for the state of a node that has diverged, and would merge it. */
+static unsigned choose_partition(const struct mesh *m, const struct peer_link *l,
 				 const struct worker_channel *channel)
 {
+	const struct link_transfer *t = &l->transfer;
 	unsigned chosen = BH_PARTITIONS;
 	uint64_t unacked = 0;
 	PARTSET_EACH (p, &t->wanted) {
 		unacked += t->copy[p].sent - t->copy[p].acked;
 		if (m->partition[p].channel == channel && t->copy[p].retry_us <= m->now.mono_us &&
-		    (chosen == BH_PARTITIONS || (chosen < t->next_wanted && p >= t->next_wanted)))
+		    (chosen == BH_PARTITIONS || (chosen < t->next_wanted && p >= t->next_wanted)) &&
+		    !terms_has_diverged(m, l, p))
 			chosen = p;
 	}
 	if (unacked >= unacked_max(m) || fifo_len(&t->chunks) >= OUTPUT_BYTES_MAX)
@@ -237,7 +241,7 @@ static void begin_dump(const struct mesh *m, struct worker_channel *channel)
 		struct peer_link *l = m->link[(dump->turn + i) % m->links];
 		if (partset_is_empty(&l->transfer.wanted) || !sends_writes_to(m, l))
 			continue;
-		unsigned p = choose_partition(m, &l->transfer, channel);
+		unsigned p = choose_partition(m, l, channel);
 		if (p == BH_PARTITIONS)
 			continue;
 		request_dump(channel, l, p);

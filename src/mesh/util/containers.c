@@ -60,13 +60,6 @@ void stored_join(struct stored_vector *s, const struct vector *v)
 		stored_add(s, &v->span[i]);
 }
 
-void stored_add_delta(struct stored_vector *s, const struct delta *delta)
-{
-	if (delta->base.len > 0)
-		stored_join(s, &delta->context);
-	stored_add(s, &delta->span);
-}
-
 bool stored_includes(const struct stored_vector *s, const struct stored_vector *other)
 {
 	return vector_includes(stored_get(s), stored_get(other));

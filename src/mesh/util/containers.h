@@ -37,8 +37,6 @@ void stored_set(struct stored_vector *s, const struct vector *v);
 /* Spans that do not fit are left out: the worker refuses their writes. */
 void stored_add(struct stored_vector *s, const struct span *span);
 void stored_join(struct stored_vector *s, const struct vector *v);
-/* Adds the writes that a partition has after it has applied the delta. */
-void stored_add_delta(struct stored_vector *s, const struct delta *delta);
 bool stored_includes(const struct stored_vector *s, const struct stored_vector *other);
 void stored_free(struct stored_vector *s);
 

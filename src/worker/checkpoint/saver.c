@@ -232,7 +232,6 @@ static void note_cut(struct saver *s)
 {
 	struct log_words *log = &s->w->page->log;
 	s->cut = load(&log->end);
-	log_tail_note_cut(s->w, s->cut);
 	s->file = load(&log->file);
 	s->changes = log->changes;
 	s->dirty = log->dirty;

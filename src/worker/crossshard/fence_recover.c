@@ -11,15 +11,12 @@
  * Then it comes to the same record again, before anything else, because the home may be reading
  * this arena; and ends it. A successor that gives up the arena, verifies it or rolls it back first
  * withdraws, and waits until nobody reads it any more.
- *
- * A joint round (crdt/round.h) is prepared likewise, and the successor follows its outcome.
  */
 #include <time.h>
 
 #include "bulkhead/base/fault.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
-#include "causal_state.h"
 #include "crossshard/bell.h"
 #include "crossshard/fence-local.h"
 #include "crossshard/fence.h"
@@ -85,8 +82,6 @@ bool fence_recover(struct worker *w, bool keeps_arena)
 	struct doubt d = doubt_of(w);
 	if (FAULT_BREAKS("takeover.decision"))
 		return false;
-	if (round_recover(&w->shard, causal_host(w)))
-		return keeps_arena || w->log;
 	switch (fence_state_of(fence_ready(&w->page->fence))) {
 	case FENCE_PREPARED:
 		if (undo == 0)

@@ -12,7 +12,6 @@
 #include "bulkhead/base/fault.h"
 #include "bulkhead/command/coordinator.h"
 #include "bulkhead/command/run.h"
-#include "bulkhead/store/intent.h"
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/tx.h"
 #include "blocking/waiters.h"
@@ -114,7 +113,6 @@ bool group_goes_on(struct worker *w, const struct request_head *member)
 	const struct post_stamps *stamps = &w->group.stamps;
 	/* A blocked client is served before the connection's next command. */
 	const bool has_woken = (member->flags & REQUEST_IS_FOLLOWED) && waiters_are_ready(w);
-	intent_end_request(&w->shard, member->member);
 	if (stamps->next > first_stamp_of(&w->group, member->member))
 		last_stamp = stamps->next;
 	w->group.has_failed |= stamps->is_overrun || w->waiting.is_waiting ||

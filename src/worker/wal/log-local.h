@@ -24,8 +24,6 @@ enum { OPEN_RETRY_MS = 1000 };
 /* This much is written without waiting for more, and the main thread is then woken to free it. */
 enum { LARGE_WRITE_BYTES = 1 << 20 };
 
-enum { LOG_TAIL_FILES_MAX = 8 };
-
 struct worker_mirror {
 	struct wal_mirror file;
 	bool is_asked, has_warned;
@@ -61,13 +59,6 @@ struct worker_log {
 	struct control_log answer;
 	int answer_fd;
 	_Atomic bool is_answered; /* stored after them */
-
-	struct log_tail {
-		enum { TAIL_CLOSED, TAIL_OPENING, TAIL_OPEN } stage;
-		uint64_t newest; /* the number of the first in `file` */
-		unsigned count;
-		struct wal_file file[LOG_TAIL_FILES_MAX]; /* newest first */
-	} tail;
 
 	/* A warm start leaves the files to the writer, so that it ends even if the disk stalls. */
 	bool is_reopened;       /* this start does so */
@@ -130,9 +121,6 @@ void log_need_directory(struct worker_log *log);
  * missing contents. Damage, unlike wrong permissions, allows a repair from the peers. */
 _Noreturn void log_refuse_files(const struct worker_log *log, int error, const char *format, ...)
 	__attribute__((format(printf, 3, 4)));
-
-/* log_tail.c: the answer to its request for a file, which may be -1. Takes the descriptor. */
-void log_tail_take(struct worker_log *log, uint64_t number, int fd);
 
 /* mirror_file.c */
 /* From now on each frame is mirrored at its commit. Call after wal_attach(). */

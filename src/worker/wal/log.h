@@ -4,8 +4,6 @@
 
 #include "worker.h"
 
-struct wal_view;
-
 /* Before the sandbox: begins the thread that writes. */
 void log_prepare(struct worker *w);
 void log_apply_settings(struct worker *w);
@@ -53,11 +51,6 @@ void log_hurry(struct worker *w);
 void log_leave_file(struct worker *w);
 /* False: it does, or it cannot be written. */
 bool log_leaves_file(const struct worker *w);
-/* log_tail.c: replica_config.read_wal, with the worker as its context. */
-bool log_read_tail(void *worker, bool (*visit)(void *arg, const struct wal_view *frame), void *arg);
-/* log_tail.c: replica_config.wal_start. Call the first while the shard is as of that cut. */
-void log_tail_note_cut(const struct worker *w, uint64_t lsn);
-const struct wal_start *log_tail_start(void);
 /* log_files.c: an answer of the supervisor; takes the descriptor. */
 void log_told(struct worker *w, struct control_message *msg);
 

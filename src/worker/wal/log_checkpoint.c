@@ -64,7 +64,6 @@ static void take_facts(struct loading *ld, struct wal_files *files)
 	const struct checkpoint_facts *f = &ld->reader.facts;
 	struct checkpoint_words *c = &ld->log->w->page->checkpoint;
 	files->base = c->cut = f->cut;
-	log_tail_note_cut(ld->log->w, f->cut);
 	files->operation = f->operation;
 	c->bytes = ld->file.size;
 	if (c->saved_ms == 0)

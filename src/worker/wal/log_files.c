@@ -64,11 +64,6 @@ void log_told(struct worker *w, struct control_message *msg)
 		w->hooks.checkpoint_answer(w, msg);
 		return;
 	}
-	if (answer->request == LOG_READ && log->tail.stage == TAIL_OPENING) {
-		log_tail_take(log, answer->number, msg->fd);
-		msg->fd = -1;
-		return;
-	}
 	if (answer->request == LOG_MIRROR && log->mirror.is_asked) {
 		mirror_file_take(log, answer, msg->fd);
 		msg->fd = -1;

@@ -43,7 +43,7 @@ static bool has_left_nothing(const struct mesh *m, const struct peer_link *l)
 	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
 		const struct vector *fed = stored_get(&m->partition[p].fed);
 		for (const struct span *s = fed->span; s < fed->span + fed->count; s++) {
-			if (stamp_node(s->last) == l->peer->node_id &&
+			if (span_node(s) == l->peer->node_id &&
 			    !vector_covers_span(stored_get(&m->partition[p].applied), s))
 				return false;
 		}

@@ -19,7 +19,6 @@
 #include "sync/causal/log.h"
 #include "sync/causal/pending.h"
 #include "sync/causal/replace.h"
-#include "sync/late/fetch.h"
 #include "sync/report.h"
 #include "sync/rollback/rollback.h"
 #include "transport/channel.h"
@@ -67,7 +66,6 @@ void causal_abandon_round(struct mesh *m)
 	m->causal->round.stage = ROUND_ABANDONED;
 	m->causal->round.since_us = m->now.mono_us + 1;
 	m->causal->pending.needs_reset = true;
-	late_end_round(m, false);
 }
 
 void causal_note_refusal(struct mesh *m)
@@ -105,7 +103,6 @@ static void complete(struct mesh *m)
 		cuts_send(m, m->link[i], is_inconsistent);
 	c->round.changed = (struct partset){ 0 };
 	gate_note_round(m);
-	late_end_round(m, true);
 	if (c->pending.needs_reset)
 		pending_reset(m);
 }
@@ -181,14 +178,14 @@ static bool is_wanted(const struct mesh *m)
 	for (unsigned i = 0; i < m->links; i++)
 		is_cut_due |= cuts_are_due(m, m->link[i]);
 	return is_cut_due || c->pending.needs_reset || pending_is_ready(c) || gate_wants_round(m) ||
-	       has_new_records(m) || m->late.stage == LATE_READY;
+	       has_new_records(m);
 }
 
 static void start(struct mesh *m)
 {
 	struct causal *c = m->causal;
 	struct round *round = &c->round;
-	const bool is_joint = late_begin_round(m), merges = !is_joint && pending_is_ready(c);
+	const bool merges = pending_is_ready(c);
 	round->stage = ROUND_RUNNING;
 	round->number++;
 	round->begun_us = m->now.mono_us;
@@ -207,12 +204,9 @@ static void start(struct mesh *m)
 				       .number = round->number,
 				       .verifies = c->gate.recoveries[i],
 				       .closes = round->closes && !(c->gate.spared >> i & 1),
-				       .is_joint = is_joint,
 				       .cut = log != NULL ? log->round_cut : (struct cut_id){ 0 },
 				       .leads = log != NULL ? log->round_leads : 0 });
 		round->items += merges ? pending_take(c, i, fields) : 0;
-		if (is_joint)
-			late_take_items(m, i, fields);
 		if (log != NULL)
 			library_set_stage(m, fields);
 		channel_put(&m->channel[i], WORKER_ROUND, slice_of_buf(fields));

@@ -4,15 +4,14 @@
  * Each record is a piece as a worker makes it for a peer (crdt/copy.h). One partition is saved at a
  * time, so its pieces are adjacent. A copy that was interrupted stays in the file.
  *
- * A base replaces its partition as the primary's copy does in a withdrawal: through the spool
- * (crdt/diff/whole.c), which finishes that after any crash. The vectors show what is left to do.
+ * A base replaces its partition through the spool (crdt/diff/whole.c), which finishes that after any crash. The vectors show what is left to do.
  *
  * Invariant: a partition is saved once, and is in `durable` only when its last piece is.
  */
 #include "sync/whole/base.h"
 
 #include "bulkhead/crdt/copy.h"
-#include "bulkhead/crdt/history.h"
+#include "bulkhead/crdt/term.h"
 #include "sync/records.h"
 #include "sync/spool.h"
 #include "transport/channel.h"
@@ -173,6 +172,7 @@ static void postpone(struct mesh *m, struct undo *u)
 		stored_free(&u->base[p]);
 	}
 	u->retry_us = m->now.mono_us + DISK_RETRY_US;
+	u->lacks_disk = true;
 }
 
 void base_save(struct mesh *m)
@@ -193,6 +193,7 @@ void base_save(struct mesh *m)
 		   records_sync(&u->file)) {
 		u->durable = u->saved;
 		u->durable_end = u->file.end;
+		u->lacks_disk = false;
 		wake_in(m, 0);
 	}
 }
@@ -260,7 +261,7 @@ static bool are_vectors_current(struct mesh *m, const struct undo *u)
 bool base_lacks(const struct mesh *m, unsigned p, const struct span *s)
 {
 	return partset_has(&m->undo.saved, p) && span_term(s) == 0 &&
-	       stamp_node(s->last) != m->self.node_id &&
+	       span_node(s) != m->self.node_id &&
 	       !vector_covers_span(stored_get(&m->undo.base[p]), s);
 }
 
@@ -271,7 +272,8 @@ static bool has_changed(const struct mesh *m, unsigned p)
 		if (base_lacks(m, p, s))
 			return true;
 	}
-	return spool_blocks(m, p);
+	/* The primary's copy may have replaced it, and have no write that the base lacks. */
+	return spool_blocks(m, p) || vector_has_diverged(stored_get(&m->undo.base[p]), v);
 }
 
 bool base_restore(struct mesh *m)

@@ -19,7 +19,6 @@
 #include "sync/whole/group.h"
 
 #include "bulkhead/crdt/round.h"
-#include "sync/late/fetch.h"
 #include "sync/whole/loose.h"
 #include "sync/whole/parts.h"
 #include "transport/channel.h"
@@ -127,13 +126,11 @@ void group_expect_bypass(struct peer_link *l)
 	parts_note_disorder(l);
 }
 
-/* With the peer's answer first, a node that lacks no part never has to close a partition. A ruling
- * keeps the transactions of a late state whole by itself. */
+/* With the peer's answer first, a node that lacks no part never has to close a partition. */
 bool group_permits_bypass(struct mesh *m, const struct peer_link *l, unsigned p, uint64_t since_us)
 {
 	const struct partset partition = only(p);
-	if (!parts_apply(m) || !partset_is_empty(&m->primary.writable) ||
-	    late_awaits_state(m, l, p))
+	if (!parts_apply(m) || !partset_is_empty(&m->primary.writable))
 		return true;
 	wake_in(m, BATCH_US);
 	const bool may_wait = !l->parts.has_fed && elapsed_us(m, since_us) < STALL_US;
@@ -251,9 +248,7 @@ static void drop(struct mesh *m)
 static void start_round(struct mesh *m)
 {
 	struct group *g = &m->group;
-	const bool is_joint = g->bytes == 0 && late_begin_round(m);
 	g->stage = GROUP_IN_ROUND;
-	g->joint = is_joint ? JOINT_OPEN : JOINT_NONE;
 	g->round++;
 	g->since_us = m->now.mono_us;
 	g->in_round = g->partitions;
@@ -263,10 +258,7 @@ static void start_round(struct mesh *m)
 		struct buf *fields = &m->channel[i].chunk;
 		g->unanswered |= 1ull << i;
 		buf_clear(fields);
-		round_put_head(fields,
-			       &(struct round_head){ .number = g->round, .is_joint = is_joint });
-		if (is_joint)
-			late_take_items(m, i, fields);
+		round_put_head(fields, &(struct round_head){ .number = g->round });
 		buf_append(fields, g->items[i].data, g->items[i].len);
 		channel_put(&m->channel[i], WORKER_ROUND, slice_of_buf(fields));
 		if (fields->cap > OUTPUT_BYTES_MAX)
@@ -286,12 +278,10 @@ void group_on_shard_cut(struct mesh *m, const struct worker_channel *channel, ui
 	if (g->has_refusal)
 		m->undo.failure = "a shard has failed to merge its own";
 	g->stage = GROUP_IDLE;
-	g->joint = JOINT_NONE;
 	g->in_round = (struct partset){ 0 };
 	g->waiting_us = g->bytes > 0 ? m->now.mono_us : 0;
 	g->leftover_rounds -= g->leftover_rounds > 0;
 	parts_commit(m);
-	late_end_round(m, true);
 }
 
 /* The shards merge all of the round or none, but it is not known which. */
@@ -302,7 +292,6 @@ static void abandon_round(struct mesh *m)
 	g->has_open_round |= !partset_is_empty(&g->in_round);
 	g->since_us = m->now.mono_us + 1;
 	drop(m);
-	late_end_round(m, false);
 }
 
 void group_on_declined(struct mesh *m, struct wire *in)
@@ -353,41 +342,17 @@ static bool is_any_staged(const struct mesh *m)
 	return is_staged && channels_have_reported(m);
 }
 
-/* Returns true if a shard has yet to report a joint round that an earlier process has started. */
-static bool inherits_joint_round(const struct mesh *m)
-{
-	for (unsigned i = 0; i < m->self.shards; i++) {
-		const struct round_words *words = &m->channel[i].page->round;
-		const uint64_t staged = load_acquire(&words->staged);
-		if (!m->channel[i].has_reported && staged != 0 &&
-		    __atomic_load_n(&words->joint, __ATOMIC_RELAXED) == staged)
-			return true;
-	}
-	return false;
-}
-
 static void review_round(struct mesh *m)
 {
 	struct group *g = &m->group;
-	if (g->stage == GROUP_IN_ROUND && m->late.stage != LATE_MERGING &&
-	    elapsed_us(m, g->since_us) > STALL_US) {
+	if (g->stage == GROUP_IN_ROUND && elapsed_us(m, g->since_us) > STALL_US) {
 		m->parts.is_complete = false;
 		g->is_bypassed = true;
 		abandon_round(m);
 	}
-	if (g->stage != GROUP_UNSETTLED)
+	if (g->stage != GROUP_UNSETTLED || !channels_have_settled(m, g->since_us, &g->round))
 		return;
-	if (inherits_joint_round(m))
-		g->joint = JOINT_OPEN;
-	if (!channels_have_settled(m, g->since_us, &g->round))
-		return;
-	if (g->joint == JOINT_OPEN) { /* a shard may have merged it after its latest report */
-		g->joint = JOINT_ENDED;
-		g->since_us = m->now.mono_us + 1;
-		return;
-	}
 	g->stage = GROUP_IDLE;
-	g->joint = JOINT_NONE;
 	g->has_open_round = false;
 	if (g->bytes == 0 && is_any_staged(m))
 		start_round(m);
@@ -510,8 +475,6 @@ void group_step(struct mesh *m)
 				 (g->is_bypassed && g->stage != GROUP_IDLE);
 		if (g->bytes > 0)
 			decide(m);
-		if (group_is_idle(m) && m->late.stage == LATE_READY && !undo_is_open(m))
-			start_round(m);
 	}
 	parts_step(m, false);
 	loose_step(m);

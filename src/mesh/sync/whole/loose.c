@@ -97,9 +97,11 @@ static struct partset find_closed(const struct mesh *m)
 
 struct partset mesh_closed_partitions(const struct mesh *m)
 {
-	return m->catch_up.serves_while_syncing || FAULT_BREAKS("whole.read")
-		       ? (struct partset){ 0 }
-		       : find_closed(m);
+	if (m->catch_up.serves_while_syncing || FAULT_BREAKS("whole.read"))
+		return (struct partset){ 0 };
+	struct partset closed = find_closed(m);
+	partset_join(&closed, &m->divergence.partitions);
+	return closed;
 }
 
 static void review_record(struct mesh *m)

@@ -4,10 +4,10 @@
  * The primary finds them in its backlogs. Its live stream marks them, and has a whole transaction
  * in one message. Repair works per partition, so after a replay, a state or a gap in the stream the
  * receiver asks the sender for its vectors. The answer waits until the sender's shards have ended
- * the transactions that it had begun. The receiver also asks after a forwarded merge (ADR 219).
+ * the transactions that it had begun.
  *
- * A former primary takes back a rejected transaction partition by partition (sync/late/). So from
- * the first on, the successor's term counts as a part in each of its late partitions.
+ * A node that has diverged drops its unsent transactions partition by partition (sync/diverged/). So
+ * from the first on, the successor's term counts as a part in each of those partitions.
  *
  * Where a node cannot tell, as for the data that it has at its start, it takes every write for a
  * part. That can only make a peer wait for more.
@@ -17,7 +17,7 @@
  */
 #include "sync/whole/parts.h"
 
-#include "sync/late/terms.h"
+#include "sync/diverged/terms.h"
 #include "transport/channel.h"
 #include "util/events.h"
 
@@ -51,7 +51,7 @@ bool parts_are_stuck(const struct mesh *m)
 	       !FAULT_BREAKS("whole.stuck");
 }
 
-/* Returns true if the node may yet lose writes, by a rollback or a withdrawal. */
+/* Returns true if the node may yet lose writes, by a rollback or a replacement. */
 static bool may_undo(const struct mesh *m)
 {
 	return undo_is_open(m) || parts_are_stuck(m);
@@ -124,14 +124,12 @@ void parts_note_delta(struct mesh *m, const struct backlog_record *record, unsig
 
 void parts_assume(struct mesh *m, unsigned first, unsigned end)
 {
-	for (unsigned p = first; p < end && parts_apply(m); p++) {
-		if (!partset_has(&m->late.to_replace, p))
-			need(m, p, stored_get(&m->partition[p].applied));
-	}
+	for (unsigned p = first; p < end && parts_apply(m); p++)
+		need(m, p, stored_get(&m->partition[p].applied));
 }
 
-void parts_withdraw(struct mesh *m, unsigned p, const struct vector *withdrawn,
-		    const struct vector *replacement)
+void parts_note_replacement(struct mesh *m, unsigned p, const struct vector *dropped,
+			    const struct vector *replacement, const struct partset *others)
 {
 	const struct vector *needed = stored_get(&m->parts.needed.of[p]);
 	struct vector kept;
@@ -139,11 +137,14 @@ void parts_withdraw(struct mesh *m, unsigned p, const struct vector *withdrawn,
 		return;
 	vector_copy(&kept, replacement);
 	for (const struct span *s = needed->span; s < needed->span + needed->count; s++) {
-		if (!vector_covers_span(withdrawn, s))
+		if (!vector_covers_span(dropped, s))
 			(void)vector_add(&kept, s);
 	}
 	stored_free(&m->parts.needed.of[p]);
 	need(m, p, &kept);
+	const struct vector term = { 1, { term_span(vector_term(replacement)) } };
+	PARTSET_EACH (other, others)
+		need(m, other, &term);
 }
 
 /* ---- a peer's writes ---- */
@@ -270,11 +271,11 @@ void parts_start_over(struct mesh *m)
 	}
 }
 
-/* This primary may not know that another has begun to judge the unsent writes. */
+/* This node may have begun to drop its unsent writes, under an earlier process or primary. */
 static void await_terms(const struct mesh *m, struct peer_link *l)
 {
 	PARTSET_EACH (p, &l->report.behind) {
-		if (!terms_is_own_late(m, l, p))
+		if (!terms_has_diverged(m, l, p))
 			continue;
 		const struct span term = term_span(vector_term(stored_get(&l->report.latest[p])));
 		stored_add(&l->parts.theirs.of[p], &term);
@@ -372,9 +373,7 @@ static void answer(struct mesh *m, struct peer_link *l)
 		memcpy(own->awaited, parts->key, sizeof(own->awaited));
 		own->answer = ANSWER_AWAITS_SHARDS;
 	}
-	/* The peer may have a part of a joint round that some shards have yet to report. */
-	if (own->answer != ANSWER_AWAITS_SHARDS || m->group.joint != JOINT_NONE ||
-	    !have_all_reached(m, own))
+	if (own->answer != ANSWER_AWAITS_SHARDS || !have_all_reached(m, own))
 		return;
 	if (!parts->is_complete)
 		parts_assume(m, 0, BH_PARTITIONS);

@@ -19,9 +19,10 @@ void parts_note_delta(struct mesh *m, const struct backlog_record *record, unsig
 		      const struct span *span);
 /* Any write that these partitions have may be a part. */
 void parts_assume(struct mesh *m, unsigned first, unsigned end);
-/* These writes will never reach a peer, so none may wait for them. */
-void parts_withdraw(struct mesh *m, unsigned p, const struct vector *withdrawn,
-		    const struct vector *replacement);
+/* The primary's copy has replaced the partition. No peer may wait for the dropped writes, and the
+ * node is torn until the `others` that have diverged are replaced too. */
+void parts_note_replacement(struct mesh *m, unsigned p, const struct vector *dropped,
+			    const struct vector *replacement, const struct partset *others);
 /* The node has turned out to be whole. After a rollback, it also no longer knows its parts. */
 void parts_forgive(struct mesh *m);
 void parts_start_over(struct mesh *m);

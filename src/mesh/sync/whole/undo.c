@@ -13,17 +13,17 @@
  * may then be gone. Otherwise it gets the rest from such a peer.
  *
  * A torn node without bases is *stuck*. It too acknowledges nothing and is no source. It leads only
- * by force, and a primary has it save and withdraw the writes that the primary lacks (sync/late/).
+ * by force, and saves and drops the writes that a new primary lacks (sync/diverged/).
  *
  * Invariant: while the file is open, the bases and the other partitions have each transaction whole
  * or not at all. It is closed before the node leads.
  */
 #include "sync/whole/undo.h"
 
-#include "bulkhead/crdt/history.h"
+#include "bulkhead/crdt/term.h"
 #include "membership/members.h"
 #include "membership/reach.h"
-#include "sync/late/terms.h"
+#include "sync/diverged/terms.h"
 #include "sync/repair.h"
 #include "sync/spool.h"
 #include "sync/whole/base.h"
@@ -41,6 +41,7 @@ static void enter(struct mesh *m, enum undo_stage stage)
 {
 	base_cancel(m);
 	m->undo.stage = stage;
+	m->undo.lacks_disk = false;
 	m->undo.since_us = m->undo.asked_us = m->now.mono_us;
 	m->undo.excess_us = m->undo.equal_us = 0;
 	wake_in(m, 0);
@@ -62,7 +63,7 @@ static void note_rollback(struct mesh *m)
 		stored_set(&m->partition[p].fed, v);
 		m->partition[p].own_last = 0;
 		for (const struct span *s = v->span; s < v->span + v->count; s++) {
-			if (stamp_node(s->last) == m->self.node_id)
+			if (span_node(s) == m->self.node_id)
 				m->partition[p].own_last = s->last;
 		}
 		if (m->partition[p].own_last == 0)
@@ -133,13 +134,13 @@ static bool is_whole(const struct mesh *m, const struct peer_link *l)
 	       (l->parts.has_answered || !parts_apply(m));
 }
 
-/* Returns true if no whole peer has the writes, and none will get them by a ruling. */
+/* Returns true if no whole peer has the writes, and they are not to be saved as unsent ones. */
 static bool is_excess(const struct mesh *m, unsigned p, const struct span *s)
 {
 	for (unsigned i = 0; i < m->links; i++) {
 		const struct peer_link *l = m->link[i];
 		if ((is_whole(m, l) && vector_covers_span(stored_get(&l->report.latest[p]), s)) ||
-		    (terms_is_own_late(m, l, p) && !base_lacks(m, p, s)))
+		    (terms_has_diverged(m, l, p) && !base_lacks(m, p, s)))
 			return false;
 	}
 	return span_term(s) == 0;
@@ -160,21 +161,21 @@ static bool find_excess(const struct mesh *m, unsigned *ret_partition, struct sp
 	return false;
 }
 
-bool undo_precedes_ruling(const struct mesh *m, unsigned p, const struct vector *v)
+bool undo_precedes_replacement(const struct mesh *m, unsigned p, const struct vector *v)
 {
 	const struct vector *fed = stored_get(&m->partition[p].fed);
 	for (const struct span *s = fed->span; s < fed->span + fed->count; s++) {
 		if (undo_may_revert(m, p) && base_lacks(m, p, s) && !vector_covers_span(v, s) &&
-		    vector_is_late(fed, v))
+		    vector_has_diverged(fed, v))
 			return true;
 	}
 	return m->undo.stage == UNDO_SCANNING || m->undo.stage == UNDO_RESTORING;
 }
 
-static bool is_late_with_parts(const struct mesh *m, const struct peer_link *l)
+static bool has_diverged_with_parts(const struct mesh *m, const struct peer_link *l)
 {
 	PARTSET_EACH (p, &m->undo.saved) {
-		if (undo_precedes_ruling(m, p, stored_get(&l->report.latest[p])))
+		if (undo_precedes_replacement(m, p, stored_get(&l->report.latest[p])))
 			return true;
 	}
 	return false;
@@ -188,7 +189,7 @@ static bool should_restore(struct mesh *m, struct undo *u)
 	     has_witness = is_primary(m, 0) && m->members.table.primary[0].reason == REASON_FORCED;
 	for (unsigned i = 0; i < m->links; i++) {
 		const struct peer_link *l = m->link[i];
-		if (is_whole(m, l) && is_late_with_parts(m, l))
+		if (is_whole(m, l) && has_diverged_with_parts(m, l))
 			return true;
 		running += is_running(m, l);
 		has_witness |= is_whole(m, l);
@@ -219,7 +220,6 @@ static void end_restore(struct mesh *m)
 {
 	events_log(m, false, "this node is whole again");
 	note_rollback(m);
-	m->late.to_replace = (struct partset){ 0 };
 	parts_start_over(m);
 	enter(m, UNDO_RETIRING);
 }

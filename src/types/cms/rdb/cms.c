@@ -4,27 +4,13 @@
 
 enum { VERSION = 0 };
 
-static bool put_part(struct buf *out, const struct filter *f, uint64_t part, uint64_t *table)
+static void write_cms(struct buf *out, const struct entry *e)
 {
-	if (part > 0)
-		return false;
+	const struct filter *f = entry_value(e);
 	rdb_put_field_unsigned(out, cms_header(f).width);
 	rdb_put_field_unsigned(out, cms_header(f).depth);
 	rdb_put_field_unsigned(out, cms_total(f));
-	*table = CMS_COUNTERS;
-	filter_rdb_put_string_head(out, filter_table_bytes(f, *table));
-	return true;
-}
-
-static bool write_piece(struct buf *out, const struct entry *e, struct rdb_cursor *at,
-			uint64_t bytes)
-{
-	return filter_rdb_put_parts(out, entry_value(e), put_part, at, bytes);
-}
-
-static void write_cms(struct buf *out, const struct entry *e)
-{
-	(void)write_piece(out, e, &(struct rdb_cursor){ 0 }, UINT64_MAX);
+	filter_rdb_put_table(out, f, CMS_COUNTERS);
 }
 
 static bool load(struct rdb_reader *r, struct filter_editor *ed)
@@ -45,5 +31,4 @@ static bool read_cms(struct rdb_target *t, uint8_t kind, struct rdb_reader *r)
 	return filter_rdb_read(t, r, load);
 }
 
-const struct rdb_type cms_rdb = { RDB_MODULE_METHODS(write_cms, read_cms, VERSION),
-				  .write_piece = write_piece };
+const struct rdb_type cms_rdb = { RDB_MODULE_METHODS(write_cms, read_cms, VERSION) };

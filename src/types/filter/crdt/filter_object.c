@@ -687,43 +687,6 @@ static bool digest(struct object *o, struct digest *d)
 	return false;
 }
 
-/* ---- commands ---- */
-
-static void put_chunk(const struct effect *e, uint64_t cursor, struct slice bytes, struct buf *out)
-{
-	resp_write_array_head(out, 4);
-	resp_write_bulk_str(out, e->type == TYPE_BLOOM ? "BF.LOADCHUNK" : "CF.LOADCHUNK");
-	resp_write_bulk(out, e->key, e->key_len);
-	resp_write_bulk_int(out, (int64_t)cursor);
-	resp_write_bulk(out, bytes.ptr, bytes.len);
-}
-
-/* A chunk's cursor is 1 + the position of its end in all layers. */
-static void commands_of_copy(const struct effect *e, const struct entry *value, struct buf *out)
-{
-	const struct filter *f = filter_of(value);
-	const uint64_t first = e->type == TYPE_BLOOM ? BLOOM_BITMAPS : CUCKOO_LAYERS;
-	struct filter_edits edits = filter_edits_in(e->value, e->value_len);
-	if (e->operation == FILTER_OP_CREATE) {
-		struct buf header = { 0 };
-		if (e->type == TYPE_BLOOM) {
-			bloom_scandump_write(f, &header);
-		} else {
-			const struct cuckoo_header h = cuckoo_header(f);
-			cuckoo_scandump_write(&h, cuckoo_layers(f), &header);
-		}
-		put_chunk(e, 1, slice_of_buf(&header), out);
-		buf_free(&header);
-	}
-	for (struct filter_edit edit; filter_edits_next(&edits, &edit);) {
-		const uint64_t before =
-			filter_bytes_from(f, first) - filter_bytes_from(f, edit.table);
-		if (edit.table >= first && edit.len > 0)
-			put_chunk(e, 1 + before + edit.offset + edit.len,
-				  (struct slice){ edit.bytes, edit.len }, out);
-	}
-}
-
 static const struct window_type windows = { dump_window, merge_window, list_written,
 					    .growth = window_growth };
 
@@ -733,7 +696,7 @@ static const struct window_type windows = { dump_window, merge_window, list_writ
 		.merge_piece = merge_piece, .windows = &windows, \
 		.unwritten_bytes = unwritten_bytes, .drop_derived = record_removal
 
-const struct object_type bloom_object = { FILTER_METHODS, .commands_of_copy = commands_of_copy };
-const struct object_type cuckoo_object = { FILTER_METHODS, .commands_of_copy = commands_of_copy };
+const struct object_type bloom_object = { FILTER_METHODS };
+const struct object_type cuckoo_object = { FILTER_METHODS };
 const struct object_type cms_object = { FILTER_METHODS };
 const struct object_type topk_object = { FILTER_METHODS };

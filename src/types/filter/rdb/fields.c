@@ -1,7 +1,5 @@
 #include "types/filter/rdb/fields.h"
 
-#include <sys/param.h>
-
 void filter_rdb_put_string_head(struct buf *out, uint64_t len)
 {
 	rdb_put_len(out, RDB_FIELD_STRING);
@@ -12,26 +10,6 @@ void filter_rdb_put_table(struct buf *out, const struct filter *f, uint64_t tabl
 {
 	filter_rdb_put_string_head(out, filter_table_bytes(f, table));
 	filter_append(f, table, 0, filter_table_bytes(f, table), out);
-}
-
-bool filter_rdb_put_parts(struct buf *out, const struct filter *f, filter_part_fn put_part,
-			  struct rdb_cursor *at, uint64_t bytes)
-{
-	for (const size_t begin = out->len; out->len - begin < bytes;) {
-		const size_t before = out->len;
-		uint64_t table = FILTER_TABLES_MAX;
-		if (!put_part(out, f, at->part, &table))
-			return true;
-		if (at->offset > 0)
-			out->len = before;
-		const uint64_t all = filter_table_bytes(f, table),
-			       left = all - MIN(at->offset, all);
-		if (left > 0)
-			filter_append(f, table, at->offset, MIN(left, bytes), out);
-		at->part += left <= bytes;
-		at->offset = left <= bytes ? 0 : at->offset + bytes;
-	}
-	return false;
 }
 
 bool filter_rdb_get_string(struct rdb_reader *r, uint64_t len, struct rdb_string *ret)

@@ -10,14 +10,6 @@ void filter_rdb_put_string_head(struct buf *out, uint64_t len);
 /* Appends a table as a string field. */
 void filter_rdb_put_table(struct buf *out, const struct filter *f, uint64_t table);
 
-/* Appends the start of a part of the fields, and sets *table if a table's bytes follow. Returns
- * false, with nothing appended, if the value has no such part. */
-typedef bool (*filter_part_fn)(struct buf *out, const struct filter *f, uint64_t part,
-			       uint64_t *table);
-/* As rdb_type.write_piece, for a type that describes its fields so. */
-bool filter_rdb_put_parts(struct buf *out, const struct filter *f, filter_part_fn put_part,
-			  struct rdb_cursor *at, uint64_t bytes);
-
 /* Like rdb_get_field_string(), for a string of exactly `len` bytes. */
 bool filter_rdb_get_string(struct rdb_reader *r, uint64_t len, struct rdb_string *ret);
 /* Reads a string field into an unwritten table of the same size. */

@@ -61,54 +61,9 @@ static bool outlives_removal(const struct effect *e)
 	return e->operation == JSON_OP_SET && e->member_len == 0;
 }
 
-static void put_command(struct buf *out, const struct effect *e, const char *name,
-			const struct buf *path, struct json_value text)
-{
-	resp_write_array_head(out, 4);
-	resp_write_bulk_str(out, name);
-	resp_write_bulk(out, e->key, e->key_len);
-	resp_write_bulk(out, path->data, path->len);
-	resp_write_bulk(out, text.text, text.len);
-}
-
-static void add_step(struct buf *path, struct json_step step)
-{
-	if (step.name.len == 0)
-		buf_printf(path, "[%" PRIu32 "]", step.index);
-	else
-		buf_printf(path, "[%.*s]", (int)step.name.len, step.name.ptr);
-}
-
-/* A copy only sets values, and adds to their ends. */
-static void commands_of_copy(const struct effect *e, const struct entry *value, struct buf *out)
-{
-	static struct scratch_buf memory;
-	struct buf *path = scratch_buffer(&memory);
-	struct json_change change = json_change_of(e);
-	const struct json_value text = json_text(change.value.ptr, change.value.len);
-	struct json_iterator it;
-	(void)value;
-	buf_append_str(path, "$");
-	for (struct json_step step; json_location_next(&change.member, &step);)
-		add_step(path, step);
-	if (change.operation == JSON_OP_SET || !json_is_container(text)) {
-		put_command(out, e, change.operation == JSON_OP_SET ? "JSON.SET" : "JSON.STRAPPEND",
-			    path, text);
-		return;
-	}
-	const size_t len = path->len;
-	for (json_iterate(&it, text, 0); json_next(&it); path->len = len) {
-		if (it.child.name.len > 0)
-			add_step(path, (struct json_step){ 0, it.child.name });
-		put_command(out, e, it.child.name.len > 0 ? "JSON.SET" : "JSON.ARRAPPEND", path,
-			    it.child.value);
-	}
-}
-
 const struct object_type json_object = {
 	OBJECT_METHODS(json_record_effect, drop_metadata, json_apply, json_dump, json_merge,
 		       digest_piece, convert, outlives_removal),
 	.windows = &json_windows,
-	.commands_of_copy = commands_of_copy,
 	.drop_derived = drop_metadata,
 };

@@ -1,6 +1,5 @@
 /* Commands that change lists inside: LSET, LINSERT, LREM, LTRIM. */
 #include "bulkhead/resp/writer.h"
-#include "bulkhead/store/intent.h"
 #include "bulkhead/store/watch.h"
 #include "exec/handlers.h"
 #include "types/list/command/list_common.h"
@@ -91,15 +90,6 @@ void run_lrem(struct exec *x)
 	resp_write_int(x->reply, (int64_t)removed);
 }
 
-/* Returns true if the range is of a fixed length, which a list of `count` elements fills. Other
- * trims take a number of elements from the ends, as pops do. */
-static bool leaves_no_room(int64_t start, int64_t end, int64_t count)
-{
-	if ((start < 0) != (end < 0))
-		return false;
-	return start > end || (start < 0 ? start >= -count : end < count);
-}
-
 void run_ltrim(struct exec *x)
 {
 	struct key k;
@@ -113,8 +103,6 @@ void run_ltrim(struct exec *x)
 		return;
 	resp_write_ok(x->reply);
 	int64_t count = e ? (int64_t)list_count(e) : 0;
-	if (leaves_no_room(start, end, count))
-		intent_declare(x->sh, x->db, &k, &(struct intent){ .unit = INTENT_RANGE });
 	if (!e)
 		return;
 	bool is_empty = !exec_clip_range(count, &start, &end);

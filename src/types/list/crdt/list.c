@@ -24,7 +24,6 @@
 #include "object/scratch.h"
 #include "replica-local.h"
 #include "types/list/crdt/list_id.h"
-#include "types/list/crdt/list_object.h"
 #include "types/list/store/mutate_list.h"
 
 /* The kinds of insertions, and those of removals, differ only in their keyspace event. */
@@ -95,14 +94,6 @@ static struct slice text_of(const struct list_place *element, char digits[PACK_D
 	return text;
 }
 
-static void copy_values(struct list_place place, uint64_t count, struct buf *out)
-{
-	char digits[PACK_DIGITS_MAX];
-	do
-		wire_put_bytes(out, text_of(&place, digits));
-	while (--count > 0 && list_next(&place));
-}
-
 static void remove_at(const struct object *o, unsigned db, uint64_t index, uint64_t count)
 {
 	struct list_edit ed;
@@ -111,8 +102,6 @@ static void remove_at(const struct object *o, unsigned db, uint64_t index, uint6
 		object_drop(o, db, o->key);
 		return;
 	}
-	if (o->r->list_removal != NULL && db == o->data_db)
-		copy_values(place_at(o, ed.entry, index), count, o->r->list_removal);
 	mut_list_remove(&ed, index, count);
 	(void)mut_list_close(&ed, LIST_FIT_HALF);
 }
@@ -771,62 +760,6 @@ static void remove_list(struct object *o, const struct op *op)
 	merge_whole(o, (struct slice){ 0 }, &(struct sides){ op->ours, op->seen });
 	if (!object_has_meta(o))
 		o->event = NULL;
-}
-
-/* ---- a former primary's writes ---- */
-
-enum write_action list_op_action(struct wire payload)
-{
-	const unsigned kind = wire_u8(&payload);
-	return kind < OP_LSET ? ACTION_ADD : kind == OP_LSET ? ACTION_SET : ACTION_REMOVE;
-}
-
-static int compare_dots(const void *a, const void *b)
-{
-	const uint64_t *x = a, *y = b;
-	return *x < *y ? -1 : *x > *y;
-}
-
-bool list_has_seen_end(const struct object *o, const struct vector *seen)
-{
-	const struct entry *meta = object_read_meta(o);
-	return meta != NULL && (vector_covers(seen, id_at(o, meta, 0).dot) ||
-				vector_covers(seen, id_at(o, meta, list_count(meta) - 1).dot));
-}
-
-void list_select_elements(struct object *o, struct buf *dots, struct buf *out)
-{
-	const size_t count = dots->len / sizeof(uint64_t);
-	const struct entry *meta = object_read_meta(o);
-	if (count == 0 || meta == NULL)
-		return;
-	qsort(dots->data, count, sizeof(uint64_t), compare_dots);
-	struct list_place id = place_at(o, meta, 0), value = place_at(o, object_data(o), 0);
-	do {
-		const uint64_t dot = id_of(&id).dot;
-		if (bsearch(&dot, dots->data, count, sizeof(dot), compare_dots) != NULL)
-			dump_element(&id, &value, out);
-	} while (list_next(&id) && list_next(&value));
-}
-
-void list_push_selected(const struct object *o, struct slice elements)
-{
-	struct buf *heads = replica_buffer(o->r);
-	struct wire in = wire_of(elements);
-	struct list_edit ed;
-	if (elements.len == 0)
-		return;
-	open_list(&ed, o, o->db);
-	for (struct element e; read_element(&in, &e);) {
-		if (e.id.is_descending)
-			buf_append(heads, &e.value, sizeof(e.value));
-		else
-			mut_list_push(&ed, false, e.value.ptr, e.value.len);
-	}
-	const struct slice *values = (const void *)heads->data;
-	for (size_t i = heads->len / sizeof(*values); i-- > 0;)
-		mut_list_push(&ed, true, values[i].ptr, values[i].len);
-	(void)mut_list_close(&ed, LIST_FIT_NOT);
 }
 
 /* ---- the type ---- */

@@ -267,8 +267,8 @@ void mut_list_remove(struct list_edit *ed, uint64_t index, uint64_t n)
 
 /* --- removal by value ------------------------------------------------------------------------- */
 
-/* From so many elements on, neighbours share an effect. A former primary can save an inner removal
- * as commands only if it is of one element (crdt/history/commands.h). */
+/* From so many elements on, neighbours share an effect. An unsent inner removal becomes commands
+ * only if it is of one element (libexec/export/unsent_commands.c). */
 enum { SINGLE_EFFECTS_MAX = 1024 };
 
 struct sweep {

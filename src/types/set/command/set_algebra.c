@@ -11,7 +11,6 @@
 #include <stdlib.h>
 
 #include "bulkhead/base/mem.h"
-#include "bulkhead/store/intent.h"
 #include "bulkhead/store/value.h"
 #include "exec/handlers.h"
 #include "types/set/command/set_bag.h"
@@ -217,7 +216,6 @@ static void store_result(struct exec *x, combine_fn combine)
 		qsort(s.sets, s.n, sizeof(struct entry *), by_size);
 	if (combine == unite || may_store(x, s.sets[0])) {
 		struct entry *old = exec_lookup_write(x, &target);
-		intent_replace(x->sh, x->db, &target, old);
 		mut_set_open_new(&ed, x->sh, x->db, &target);
 		combine(&s, &out);
 		if (!x->is_aborted) {

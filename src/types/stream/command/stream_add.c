@@ -2,7 +2,6 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/scratch.h"
 #include "bulkhead/resp/writer.h"
-#include "bulkhead/store/intent.h"
 #include "bulkhead/store/replicated.h"
 #include "exec/handlers.h"
 #include "types/stream/command/stream_args.h"
@@ -211,14 +210,6 @@ static bool encode_fields(struct exec *x, uint32_t i, const struct stream *s,
 	return true;
 }
 
-/* An approximate trim allows for more entries. `s` may be NULL. */
-static void declare_trim(struct exec *x, const struct key *k, const struct stream *s,
-			 const struct options *o)
-{
-	if (!o->is_approximate && (o->trim.by_id || o->trim.length <= (s ? s->length : 0)))
-		intent_declare(x->sh, x->db, k, &(struct intent){ .unit = INTENT_RANGE });
-}
-
 static void add(struct exec *x, struct options *o)
 {
 	const bool is_idempotent = o->idempotency.record.producer.len > 0;
@@ -252,10 +243,8 @@ static void add(struct exec *x, struct options *o)
 		mut_idmp_add(&ed, &o->idempotency.record);
 	}
 	exec_notify(x, &k, NOTIFY_STREAM, "xadd");
-	if (o->trims) {
+	if (o->trims)
 		(void)stream_trim(x, &ed, &o->trim, o->references);
-		declare_trim(x, &k, ed.stream, o);
-	}
 	reply_stream_id(x, id);
 }
 
@@ -288,7 +277,6 @@ void run_xtrim(struct exec *x)
 		return;
 	mut_stream_open(&ed, x->sh, x->db, &k, e);
 	resp_write_int(x->reply, e ? (int64_t)stream_trim(x, &ed, &o.trim, o.references) : 0);
-	declare_trim(x, &k, ed.stream, &o);
 }
 
 void run_xdel(struct exec *x)
@@ -310,7 +298,6 @@ void run_xdel(struct exec *x)
 		if (!stream_arg_id(&x->argv[i], 0, NULL, &id))
 			continue;
 		removed += e && mut_stream_remove(&ed, id);
-		stream_declare_removal(x, &k, NULL, id);
 	}
 	if (removed > 0)
 		exec_notify(x, &k, NOTIFY_STREAM, "xdel");

@@ -63,9 +63,6 @@ bool stream_arg_references(const struct arg *a, enum references *references);
 /* Trims the stream, which exists, and raises the event. Returns how many entries went. */
 uint64_t stream_trim(struct exec *x, struct stream_edit *ed, const struct stream_trim *t,
 		     enum references references);
-/* Declares the intent to acknowledge the entry, or without a group to remove it. */
-void stream_declare_removal(struct exec *x, const struct key *k, const struct stream_group *g,
-			    struct stream_id id);
 
 /* ---- stream_idmp.c ---- */
 

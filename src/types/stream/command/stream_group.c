@@ -194,8 +194,6 @@ void run_xack(struct exec *x)
 			continue;
 		if (mut_pending_remove(&ed, g, id))
 			acknowledged++;
-		else
-			stream_declare_removal(x, &k, g, id);
 	}
 	resp_write_int(x->reply, acknowledged);
 }

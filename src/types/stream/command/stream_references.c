@@ -1,7 +1,6 @@
 /* Removing entries with regard to the groups that refer to them: XDELEX, XACKDEL, and the options
  * KEEPREF, DELREF and ACKED of trimming. */
 #include "bulkhead/resp/writer.h"
-#include "bulkhead/store/intent.h"
 #include "bulkhead/store/replicated.h"
 #include "exec/handlers.h"
 #include "types/stream/command/stream_args.h"
@@ -66,15 +65,6 @@ uint64_t stream_trim(struct exec *x, struct stream_edit *ed, const struct stream
 	if (count > 0)
 		exec_notify(x, ed->key, NOTIFY_STREAM, "xtrim");
 	return count;
-}
-
-void stream_declare_removal(struct exec *x, const struct key *k, const struct stream_group *g,
-			    struct stream_id id)
-{
-	const struct intent intent = { g ? INTENT_PENDING : INTENT_ENTRY, .name = &id,
-				       .name_len = sizeof(id), .group = g ? g->name : NULL,
-				       .group_len = g ? g->name_len : 0 };
-	intent_declare(x->sh, x->db, k, &intent);
 }
 
 /* ---- XDELEX, XACKDEL ---- */
@@ -154,8 +144,6 @@ static void delete_entries(struct exec *x, bool acknowledges)
 	for (uint32_t i = d.first; i < d.end; i++) {
 		const bool is_id = stream_arg_id(&x->argv[i], 0, NULL, &id);
 		const enum answer answer = is_id && is_there ? delete_one(&d, id) : ANSWER_ABSENT;
-		if (is_id && answer != ANSWER_REFERENCED)
-			stream_declare_removal(x, &k, answer == ANSWER_ABSENT ? d.group : NULL, id);
 		resp_write_int(x->reply, answer);
 	}
 	if (d.has_deleted)

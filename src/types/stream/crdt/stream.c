@@ -47,42 +47,6 @@ bool stream_object_was_delivered(struct object *o, struct slice group, struct st
 	return stream_groups_was_delivered(&s, group, id);
 }
 
-bool stream_object_has_seen_first(struct object *o, const struct vector *seen)
-{
-	struct replicated_stream s;
-	open_stream(&s, o);
-	if (s.data.stream == NULL || s.data.stream->length == 0)
-		return false;
-	struct buf *dots = replica_buffer(o->r);
-	stream_entries_dots(&s, stream_first_id(s.data.stream), dots);
-	struct wire in = wire_of(slice_of_buf(dots));
-	return vector_covers(seen, wire_u64(&in));
-}
-
-bool stream_object_has_seen_group(struct object *o, const struct stream_group *g,
-				  const struct vector *seen)
-{
-	struct replicated_stream s;
-	struct group_records records;
-	open_stream(&s, o);
-	stream_groups_open_records(&s, slice_of_group(g), &records);
-	for (struct wire in = wire_of(records.generations); in.left > 0;) {
-		if (vector_covers(seen, wire_u64(&in)))
-			return true;
-	}
-	return false;
-}
-
-uint64_t stream_object_pending_dot(struct object *o, const struct stream_group *g,
-				   struct stream_id id)
-{
-	struct replicated_stream s;
-	struct group_records records;
-	open_stream(&s, o);
-	stream_records_open(&records, &s, slice_of_group(g), (struct slice){ 0 });
-	return stream_records_pending_dot(&records, id);
-}
-
 /* ---- recording ---- */
 
 /* Also stores the head, if the kind has one. */
@@ -302,30 +266,6 @@ static void record_removal(struct object *o)
 }
 
 /* ---- operations ---- */
-
-bool stream_op_group(struct wire payload, struct slice *ret_name, enum write_action *ret_action)
-{
-	const unsigned kind = wire_u8(&payload);
-	if (kind != OP_DEFINE && kind != OP_GROUP && kind != OP_RECORD)
-		return false;
-	if (kind == OP_DEFINE)
-		(void)wire_stream_head(&payload, 0);
-	*ret_name = wire_bytes(&payload);
-	*ret_action = kind == OP_DEFINE ? ACTION_SET : ACTION_ADD;
-	if (kind == OP_GROUP && wire_bytes(&payload).len == 0)
-		*ret_action = ACTION_REMOVE;
-	return true;
-}
-
-bool stream_op_sets_id(struct wire payload)
-{
-	return wire_u8(&payload) == OP_SET_ID;
-}
-
-bool stream_op_sets_limits(struct wire payload)
-{
-	return wire_u8(&payload) == OP_IDMP_LIMITS;
-}
 
 static bool apply_group(struct replicated_stream *s, struct op *op)
 {

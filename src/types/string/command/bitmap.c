@@ -5,7 +5,6 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/num.h"
 #include "bulkhead/resp/writer.h"
-#include "bulkhead/store/intent.h"
 #include "bulkhead/store/replicated.h"
 #include "bulkhead/store/unchanged.h"
 #include "bulkhead/store/watch.h"
@@ -396,8 +395,6 @@ static void bitop_store(struct exec *x, struct bitop *b)
 		exec_notify(x, &k, NOTIFY_STRING, "set");
 	} else if (old) {
 		mut_key_remove(x->sh, x->db, &k, old, REMOVE_DELETED);
-	} else {
-		intent_declare(x->sh, x->db, &k, &(struct intent){ .unit = INTENT_KEY });
 	}
 	resp_write_int(x->reply, (int64_t)len);
 }

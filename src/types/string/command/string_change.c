@@ -4,7 +4,6 @@
 
 #include "bulkhead/base/num.h"
 #include "bulkhead/resp/writer.h"
-#include "bulkhead/store/intent.h"
 #include "exec/handlers.h"
 #include "types/string/command/string_options.h"
 #include "types/string/store/string_room.h"
@@ -136,7 +135,6 @@ void run_append(struct exec *x)
 		mut_string_set(x->sh, x->db, &k, NULL, a->ptr, a->len, TTL_NONE);
 	else /* also nothing: it makes the value "raw", as in Redis */
 		mut_string_patch(x->sh, x->db, &k, e, len, a->ptr, a->len);
-	intent_append(x->sh, x->db, &k, len);
 	exec_notify(x, &k, NOTIFY_STRING, "append");
 	resp_write_int(x->reply, (int64_t)(len + a->len));
 }

@@ -13,48 +13,29 @@ struct stored_node {
 	uint32_t count, pad;
 };
 
-/* The parts are the buckets, the head of the nodes, each node, and each item and its NUL. */
-static bool put_part(struct buf *out, const struct filter *f, uint64_t part, uint64_t *table)
+static void write_topk(struct buf *out, const struct entry *e)
 {
+	const struct filter *f = entry_value(e);
 	const struct topk_header h = topk_header(f);
-	const uint64_t nodes = 2, items = nodes + h.k;
-	if (part == 0) {
-		rdb_put_field_unsigned(out, h.k);
-		rdb_put_field_unsigned(out, h.width);
-		rdb_put_field_unsigned(out, h.depth);
-		rdb_put_field_double(out, h.decay);
-		*table = TOPK_BUCKETS;
-		filter_rdb_put_string_head(out, filter_table_bytes(f, *table));
-	} else if (part < nodes) {
-		filter_rdb_put_string_head(out, h.k * sizeof(struct stored_node));
-	} else if (part < items) {
-		const struct topk_node node = topk_node(f, part - nodes);
+	rdb_put_field_unsigned(out, h.k);
+	rdb_put_field_unsigned(out, h.width);
+	rdb_put_field_unsigned(out, h.depth);
+	rdb_put_field_double(out, h.decay);
+	filter_rdb_put_table(out, f, TOPK_BUCKETS);
+	filter_rdb_put_string_head(out, h.k * sizeof(struct stored_node));
+	for (uint64_t i = 0; i < h.k; i++) {
+		const struct topk_node node = topk_node(f, i);
 		const struct stored_node stored = { .fingerprint = node.fingerprint,
 						    .len = (uint32_t)topk_item_bytes(f, node),
 						    .count = node.count };
 		buf_append(out, &stored, sizeof(stored));
-	} else if (part >= items + 2 * h.k) {
-		return false;
-	} else if ((part - items) % 2 == 0) {
-		const struct topk_node node = topk_node(f, (part - items) / 2);
+	}
+	for (uint64_t i = 0; i < h.k; i++) {
+		const struct topk_node node = topk_node(f, i);
 		filter_rdb_put_string_head(out, topk_item_bytes(f, node) + 1);
-		if (topk_item_bytes(f, node) > 0)
-			*table = node.table;
-	} else {
+		filter_append(f, node.table, 0, topk_item_bytes(f, node), out);
 		rdb_put_byte(out, 0);
 	}
-	return true;
-}
-
-static bool write_piece(struct buf *out, const struct entry *e, struct rdb_cursor *at,
-			uint64_t bytes)
-{
-	return filter_rdb_put_parts(out, entry_value(e), put_part, at, bytes);
-}
-
-static void write_topk(struct buf *out, const struct entry *e)
-{
-	(void)write_piece(out, e, &(struct rdb_cursor){ 0 }, UINT64_MAX);
 }
 
 /* Redis cuts an item at its first NUL, so the node's own length can be wrong. */
@@ -96,5 +77,4 @@ static bool read_topk(struct rdb_target *t, uint8_t kind, struct rdb_reader *r)
 	return filter_rdb_read(t, r, load);
 }
 
-const struct rdb_type topk_rdb = { RDB_MODULE_METHODS(write_topk, read_topk, VERSION),
-				   .write_piece = write_piece };
+const struct rdb_type topk_rdb = { RDB_MODULE_METHODS(write_topk, read_topk, VERSION) };

@@ -8,7 +8,6 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/num.h"
 #include "bulkhead/resp/writer.h"
-#include "bulkhead/store/intent.h"
 
 /* Longest text of a score that is looked at; what is longer is no number to Redis either, unless
  * it is a very strange one. */
@@ -141,7 +140,6 @@ void zset_store(struct exec *x, const struct key *k, const struct zset_element *
 		uint64_t n, const struct entry *source)
 {
 	struct entry *old = exec_lookup_write(x, k);
-	intent_replace(x->sh, x->db, k, old);
 	if (n > 0)
 		notify_overwritten(x->sh, x->db, k, notify_type_of(old), TYPE_ZSET);
 	if (old != NULL)

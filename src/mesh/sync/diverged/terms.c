@@ -1,0 +1,166 @@
+/* Keeps the history of a former primary and that of its successor apart (crdt/term.h).
+ *
+ * A node with the later term takes no delta or state of a node that has diverged. That node takes
+ * the later term only with a copy that replaces its own, or it would no longer look diverged.
+ *
+ * Invariant: a vector with a term has no write of an earlier term but those that the term's primary
+ * had before it wrote. Deltas without operations are the exception.
+ */
+#include "sync/diverged/terms.h"
+
+#include "bulkhead/mesh/unsent.h"
+#include "membership/reach.h"
+#include "transport/channel.h"
+
+bool terms_apply(const struct mesh *m)
+{
+	return m->primary.is_on && m->consensus == NULL;
+}
+
+uint64_t mesh_term_ms(const struct mesh *m)
+{
+	uint64_t latest_ms = 0;
+	for (unsigned p = 0; p < BH_PARTITIONS && terms_apply(m); p++)
+		latest_ms = max_u64(latest_ms, m->members.table.primary[p].since_ms);
+	return latest_ms;
+}
+
+bool terms_peer_has_diverged(const struct mesh *m, const struct peer_link *l, unsigned p)
+{
+	return terms_apply(m) && vector_has_diverged(stored_get(&l->report.latest[p]),
+						     stored_get(&m->partition[p].fed));
+}
+
+bool terms_has_diverged(const struct mesh *m, const struct peer_link *l, unsigned p)
+{
+	return terms_apply(m) && vector_has_diverged(stored_get(&m->partition[p].fed),
+						     stored_get(&l->report.latest[p]));
+}
+
+/* Workers that may still write can have more than `fed` shows. */
+static bool may_be_writing(const struct mesh *m, unsigned p)
+{
+	return partset_has(&m->primary.stance.writing, p);
+}
+
+static bool holds_vector(const struct mesh *m, unsigned p, const struct vector *v)
+{
+	const struct vector *fed = stored_get(&m->partition[p].fed);
+	return terms_apply(m) && vector_term(v) > vector_term(fed) &&
+	       (may_be_writing(m, p) || vector_has_diverged(fed, v));
+}
+
+bool terms_refuse_state(const struct mesh *m, unsigned p, const struct vector *v)
+{
+	return holds_vector(m, p, v) ||
+	       (terms_apply(m) && vector_has_diverged(v, stored_get(&m->partition[p].fed)));
+}
+
+/* A node that is behind both would diverge itself if it took the unsent writes. But a primary may
+ * have a lower term than a peer, until it has heard of that peer (find_term()). */
+static bool has_diverged_from_third(const struct mesh *m, const struct peer_link *l, unsigned p)
+{
+	if (!terms_apply(m) || partset_has(&l->primary.stance.writing, p))
+		return false;
+	for (unsigned i = 0; i < m->links; i++) {
+		if (reach_hears(m, m->link[i]) &&
+		    vector_has_diverged(stored_get(&l->report.latest[p]),
+					stored_get(&m->link[i]->report.latest[p])))
+			return true;
+	}
+	return false;
+}
+
+bool terms_differ(const struct mesh *m, const struct peer_link *l, unsigned p)
+{
+	return terms_refuse_state(m, p, stored_get(&l->report.latest[p])) ||
+	       has_diverged_from_third(m, l, p);
+}
+
+bool terms_hold_delta(const struct mesh *m, const struct delta *delta)
+{
+	const unsigned p = delta->partition;
+	return span_term(&delta->span) != 0 && terms_apply(m) &&
+	       (may_be_writing(m, p) ||
+		!vector_includes(&delta->context, stored_get(&m->partition[p].fed)));
+}
+
+/* A delta without operations changes no data. One without a context is of a node that joins. */
+bool terms_refuse_delta(const struct mesh *m, const struct delta *delta)
+{
+	const uint64_t term = vector_term(stored_get(&m->partition[delta->partition].fed));
+	return term != 0 && vector_term(&delta->context) < term && terms_apply(m) &&
+	       (delta->form != DELTA_WHOLE || delta->ops.len > 0) && delta->context.count > 0;
+}
+
+/* ---- marking ---- */
+
+/* Returns the term that the partition needs, or 0. After a handover it needs none, since the
+ * successor has every write. But if that happened on one side of a split, and the other side had a
+ * failover, the winning record may have the lower term in its vector. */
+static uint64_t find_term(const struct mesh *m, unsigned p)
+{
+	const struct leadership_record *record = &m->members.table.primary[p];
+	const uint64_t marked = vector_term(stored_get(&m->partition[p].applied));
+	uint64_t term = 0;
+	if (!partset_has(&m->primary.active, p))
+		return record->reason == REASON_FIRST || reason_is_handover(record->reason)
+			       ? 0
+			       : term_of_record(record->term, record->node_id);
+	for (unsigned i = 0; i < m->links; i++) {
+		const struct peer_link *l = m->link[i];
+		if (!partset_has(&l->report.behind, p) ||
+		    l->primary.rank[p] != leadership_rank(record))
+			continue;
+		const uint64_t theirs = vector_term(stored_get(&l->report.latest[p]));
+		if (theirs > marked)
+			term = max_u64(term, max_u64(term_of_record(record->term, record->node_id),
+						     theirs + 1) |
+						     TERM_IS_RETROACTIVE);
+	}
+	return term;
+}
+
+static bool lacks_term(const struct mesh *m, unsigned p, uint64_t term)
+{
+	const struct vector *applied = stored_get(&m->partition[p].applied);
+	return term != 0 && term <= TERM_MAX && applied->count < VECTOR_SPANS_MAX - 1 &&
+	       !vector_covers(applied, term_span(term).last) &&
+	       m->partition[p].channel->has_reported;
+}
+
+/* A request is repeated only after a poll has shown that the worker has refused it. */
+struct partset terms_mark(struct mesh *m, const struct partset *partitions)
+{
+	struct partset unmarked = { 0 };
+	for (unsigned i = 0; i < m->self.shards; i++) {
+		struct worker_channel *channel = &m->channel[i];
+		const bool may_ask = channel->is_ready && !channel->is_marking;
+		PARTSET_RANGE (p, partitions, channel->first, channel->end) {
+			const uint64_t term = find_term(m, p);
+			if (!lacks_term(m, p, term))
+				continue;
+			partset_add(&unmarked, p);
+			if (!may_ask)
+				continue;
+			buf_clear(&channel->chunk);
+			wire_put_u8(&channel->chunk, p);
+			wire_put_varint(&channel->chunk, term);
+			channel_put(channel, WORKER_TERM, slice_of_buf(&channel->chunk));
+			channel->is_marking = channel->wants_poll = true;
+		}
+	}
+	return unmarked;
+}
+
+/* A term that was held is tried again, since the workers may be fenced by now. */
+void terms_tick(struct mesh *m)
+{
+	for (unsigned i = 0; i < m->links && terms_apply(m); i++) {
+		struct peer_link *l = m->link[i];
+		PARTSET_EACH (p, &l->report.behind) {
+			if (fifo_len(&l->inbox.held[p]) > 0)
+				partset_add(&m->releasable, p);
+		}
+	}
+}
