@@ -46,7 +46,7 @@ const char *query_memory_stats(const struct query *q)
 		keys += t.keys[db];
 	put_int(&m, "peak.allocated", t.used_memory_peak);
 	put_int(&m, "total.allocated", t.used_memory);
-	put_int(&m, "replication.backlog", t.backlog_resident_bytes + feed.backlog_bytes);
+	put_int(&m, "replication.backlog", t.backlog_record_bytes + feed.backlog_bytes);
 	put_int(&m, "clients.slaves", feed.replica_bytes);
 	put_int(&m, "clients.normal", t.proxy.client_memory_bytes);
 	put_int(&m, "cluster.links", 0);

@@ -18,13 +18,12 @@ static void add_proxy_stats(struct proxy_stats *sum, const struct proxy_stats *o
 		to[i] += from[i];
 }
 
-/* A ring takes memory as it is first filled. */
+/* A ring takes about as much memory as its records. */
 static void add_backlog(struct totals *sum, const struct replica_words *ring)
 {
 	uint64_t size = ring->size, begin = ring->begin, end = ring->committed;
 	sum->backlog_size += size;
 	sum->backlog_record_bytes += end > begin ? end - begin : 0;
-	sum->backlog_resident_bytes += end < size ? end : size;
 }
 
 void totals_sum(const struct node_view *node, struct totals *out)

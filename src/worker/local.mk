@@ -38,6 +38,7 @@ src_worker_libworker_a_SOURCES = \
 	src/worker/memory/huge_pages.c \
 	src/worker/memory/room.c \
 	src/worker/memory/usage.c \
+	src/worker/backlog_expiry.c \
 	src/worker/peer_throttle.c \
 	src/worker/replication.c \
 	src/worker/request/ahead.c \

@@ -17,6 +17,7 @@
 #include "bulkhead/store/tracking.h"
 #include "bulkhead/store/tx.h"
 #include "bulkhead/store/upkeep.h"
+#include "backlog_expiry.h"
 #include "blocking/waiters.h"
 #include "checkpoint/saver.h"
 #include "crossshard/bell.h"
@@ -131,6 +132,7 @@ static void tick(void *arg)
 	links_tick(w);
 	log_tick(w);
 	spill_file_retry(w);
+	backlog_expiry_tick(w);
 	feed_host_tick();
 	search_host_tick(w);
 	saver_tick(w);

@@ -1,5 +1,6 @@
 """Real nodes converge after partitions, crashes, lost disks and long outages."""
 import collections
+import time
 
 import pytest
 
@@ -99,6 +100,26 @@ def test_outage_beyond_the_backlog_is_repaired_and_deleted_keys_stay_deleted(mak
     load.check()
     assert c.redis.info("replication")["states_merged"] > before
     assert c.redis.exists(*doomed) == 0 and len(c.redis.keys("filler:*")) == 300
+
+
+def test_the_backlog_is_kept_only_while_a_peer_needs_it(make_mesh):
+    def backlog_mib(node):
+        return node.redis.info("memory")["mem_replication_backlog"] >> 20
+
+    a, b = mesh = make_mesh([1, 1], relayed=True, peer_backlog_size="8mb")
+    mesh.partition([a], [b])
+    a.await_peers(0)
+    for _ in range(60):
+        a.redis.set("key", "x" * 100000)
+    time.sleep(21)  # two periods
+    assert backlog_mib(a) == 5
+    mesh.heal()
+    mesh.await_converged()
+    await_event("both have freed it", lambda: max(map(backlog_mib, mesh)) <= 1, every=1)
+    for i in range(60):  # over the freed pages
+        a.redis.set("key", f"{i:100000}")
+    mesh.await_converged()
+    assert b.redis.info("replication")["states_merged"] == 0
 
 
 def test_writes_travel_through_a_third_node(make_mesh):

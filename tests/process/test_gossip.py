@@ -397,7 +397,7 @@ def test_a_member_runs_in_128_mib(make_mesh, writers):
         assert client.wait(1, 60000) == 1
     for node in mesh:
         info = node.client().info()
-        assert info["mem_replication_backlog"] == info["repl_backlog_size"] == 8 << 20
-        assert 7 << 20 < info["repl_backlog_histlen"] <= 8 << 20
+        assert info["repl_backlog_size"] == 8 << 20
+        assert 2 << 20 < info["repl_backlog_histlen"] == info["mem_replication_backlog"] <= 8 << 20
         assert info["used_memory_rss"] == info["allocator_resident"] + info["mem_replication_backlog"]
         assert info["node_memory_state"] == "easy"

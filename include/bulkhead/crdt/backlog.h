@@ -66,6 +66,9 @@ bool backlog_grow(struct shard *sh, uint64_t records, uint64_t bytes);
 /* Returns to the size of the last reset, keeps the newest records, and frees the other pages.
  * Between transactions. */
 void backlog_shrink(struct shard *sh, uint64_t bytes);
+/* Drops the records that begin before `position`, which is not beyond the committed ones, and frees
+ * all pages that hold no record. Between transactions. */
+void backlog_drop(struct shard *sh, uint64_t position);
 /* In the open transaction, before its WAL frame is appended. */
 void backlog_append(struct shard *sh, enum backlog_kind kind, struct slice payload);
 /* The same in steps: exactly `bytes` of payload must follow by backlog_write(). Both return the

@@ -59,7 +59,7 @@ struct totals {
 	struct shard_totals shard;
 	uint64_t used_memory, used_memory_peak, active_bytes, resident_bytes;
 	/* The rings of recent writes: their capacity, their records, and the memory in use. */
-	uint64_t backlog_size, backlog_record_bytes, backlog_resident_bytes;
+	uint64_t backlog_size, backlog_record_bytes;
 	unsigned dbs; /* how many elements of the next arrays are set; they must come last */
 	uint64_t keys[BH_DBS], expires[BH_DBS], subexpires[BH_DBS];
 };

@@ -255,6 +255,22 @@ void backlog_shrink(struct shard *sh, uint64_t bytes)
 			   SHARDPAGE_BACKLOG_BYTES - bytes);
 }
 
+void backlog_drop(struct shard *sh, uint64_t position)
+{
+	struct replica_words *words = &sh->page->replica;
+	const uint64_t size = load(&words->size);
+	uint64_t begin = load(&words->begin);
+	BH_ASSERT(!sh->tx.is_open && position <= words->end);
+	while (begin < position)
+		begin += record_bytes(sh->page, size, begin);
+	store(&words->begin, begin);
+	atomic_thread_fence(memory_order_release);
+	const uint64_t offset = words->end % size, unused = size - (words->end - begin);
+	const uint64_t before_wrap = MIN(unused, size - offset);
+	(void)region_punch(sh->page, SHARDPAGE_BACKLOG_OFFSET + offset, before_wrap);
+	(void)region_punch(sh->page, SHARDPAGE_BACKLOG_OFFSET, unused - before_wrap);
+}
+
 uint64_t backlog_begin(struct shard *sh, enum backlog_kind kind, uint64_t bytes)
 {
 	struct replica_words *words = &sh->page->replica;
