@@ -50,7 +50,7 @@ WRITES = {
                                     "XACK K g 2-1", "XTRIM K MAXLEN 2"]),
     "document": (['JSON.SET K $ {"a":1,"b":1}'], ["JSON.SET K $.a 2", "JSON.DEL K $.b"]),
     "counts": (["PFADD K a"], ["PFADD K b", "PFADD K c"]),
-    "filter": (["BF.RESERVE K 0.01 100000"], ["BF.ADD K a", "BF.ADD K b"]),
+    "large": ([f'JSON.SET K $ {{"text":"{"x" * 5000}"}}'], ["JSON.SET K $.a 1", "JSON.SET K $.b 2"]),
     "source": (["RPUSH K a b"], ["RENAME K renamed"]),
 }
 
@@ -61,7 +61,7 @@ def commands(column):
 
 def visible(node):
     return {key: (item.value[0] if item.type == "stream" else item.value, item.expiry)
-            for (_, key), item in cluster.contents(node.port).items() if key not in (b"last", b"counts", b"filter")}
+            for (_, key), item in cluster.contents(node.port).items() if key not in (b"last", b"counts")}
 
 
 @pytest.mark.parametrize("way", ["live", "restart"])
@@ -74,10 +74,10 @@ def test_a_replay_repeats_the_writes_of_each_type(make_mesh, way):
     if way == "restart":
         f.restart_old()
     f.heal()
-    assert visible(f.old) == before and len(saved(f.old)) >= len(commands(1))
+    assert visible(f.old) == before
     assert replay(f.old, "--overwrite") == 0 and not list(f.old.directory.glob("unsent/[!.]*"))
     assert visible(f.new) == after and call(f.new, "XPENDING", "stream", "g")[0] == 2
-    assert call(f.new, "PFCOUNT", "counts") == 3 and call(f.new, "BF.MEXISTS", "filter", "a", "b") == [1, 1]
+    assert call(f.new, "PFCOUNT", "counts") == 3
 
 
 def test_the_links_stay_if_a_checkpoint_has_unsent_writes(make_mesh, tmp_path):

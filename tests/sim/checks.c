@@ -4,6 +4,7 @@
 
 #include "../unit/replica_net.h"
 #include "bulkhead/base/num.h"
+#include "bulkhead/crdt/delta.h"
 #include "bulkhead/mesh/unsent.h"
 #include "bulkhead/store/gate.h"
 #include "bulkhead/store/replicated.h"
