@@ -1,5 +1,6 @@
 """A client that repeats nothing, and tells of each request whether it succeeded, was refused or may still take effect."""
 import contextlib
+import itertools
 import re
 import select
 import socket
@@ -29,9 +30,10 @@ def _encode(words):
 class Connection:
     checksum = 0  # of all that clients have received; a part of the trace
     replies = 0
+    _numbers = itertools.count(1)
 
     def __init__(self, host, seconds):
-        self.node, self.seconds = host, seconds
+        self.node, self.seconds, self.number = host, seconds, next(self._numbers)
         self.takes_any_error = False
         self.answers = ANSWERS
         self._input, self._at, self._output = b"", 0, b""

@@ -7,9 +7,7 @@ from consistency.outcomes import Error
 
 from . import health, loop, operations, report, world
 from .deployment import RECOVERY_S
-from .node import Node
 
-EXPORT_HOST, ARCHIVE_HOST = 6, 7
 KEYS_AT_ONCE = 500
 
 
@@ -46,6 +44,13 @@ def _lasting(data):
 
 def _describe(keys):
     return re.sub("x{20,}", "x...", f"{len(keys)} keys, such as {sorted(keys)[:4]}")  # some names are padded
+
+
+def _differences(copy, data):
+    """Returns a text if there are any."""
+    keys = {key for key, _ in copy.items() ^ data.items()}
+    return keys and (f"it differs from its server in {_describe(keys)}; it lacks {len(data.keys() - copy)}, "
+                     f"and has {len(copy.keys() - data)} more")
 
 
 def _find_nonzero(deployment, fields):
@@ -94,34 +99,42 @@ def check_kept(earlier, data):
         report.violation("old-data", f"data of earlier rounds is lost or changed: {_describe(changed)}")
 
 
-def _check_backup(deployment, check, host, data, install):
-    spare = Node(host, deployment.programs, {})
-    with spare.held_down():
-        failure = install(spare)
-    if failure:
+def _compare_follower(deployment, follower):
+    """Returns a text about a difference from its master."""
+    master = deployment.nodes[0]
+    try:
+        with deployment.reader(follower) as link:
+            copy = _lasting(_digests(link, link("KEYS", "*")))
+        return _differences(copy, _lasting(_read(deployment, [master])[master]))
+    except Error as error:
+        return f"a node answers {error}"
+
+
+def await_followers(deployment):
+    for follower in deployment.followers:
+        end, pause = world.now() + RECOVERY_S, 0.2
+        while difference := _compare_follower(deployment, follower):
+            if world.now() > end:
+                report.abort("follower", f"{follower}, after {RECOVERY_S} s: {difference}")
+            loop.sleep(pause)
+            pause = min(2 * pause, 15)
+
+
+def _check_backup(deployment, check, data, install):
+    def compare(link):
+        if difference := _differences(_lasting(_digests(link, link("KEYS", "*"))), data):
+            report.violation(check, difference)
+
+    if failure := deployment.spare.examine(install, compare):
         report.abort(check, failure)
-    if not loop.until(lambda: isinstance(spare.ask("DBSIZE"), int), RECOVERY_S, 0.05):
-        report.abort(check, "no server starts from it")
-    with spare.connect(30) as link:
-        copy = _lasting(_digests(link, link("KEYS", "*")))
-    if differences := {key for key, _ in copy.items() ^ data.items()}:
-        report.violation(check, f"it differs from its server in {_describe(differences)}; it lacks {len(data.keys() - copy)}, "
-                                f"and has {len(copy.keys() - data)} more")
-
-
-def _restore(spare, archive):
-    """A node that has lost its disk begins its latest history empty, and that history has to be named."""
-    failure = operations.ctl(spare, "restore", "--from", archive)
-    latest = re.search(r"history (\d+) was begun", failure or "")
-    return operations.ctl(spare, "restore", "--from", archive, "--history", latest[1]) if latest else failure
 
 
 def check_backups(deployment, node):
     """Stops the node."""
     data = _lasting(_read(deployment, [node])[node])
-    _check_backup(deployment, "export", EXPORT_HOST, data, lambda spare: operations.insist(node, "export", spare.disk.path / "dump.rdb"))
+    _check_backup(deployment, "export", data, lambda spare: operations.insist(node, "export", spare.disk.path / "dump.rdb"))
     with node.held_down():
         if not node.stop():
             report.abort("operation", f"{node} does not stop")
         if deployment.setup["archive"]:
-            _check_backup(deployment, "archive", ARCHIVE_HOST, data, lambda spare: _restore(spare, deployment.archive_of(node.host)))
+            _check_backup(deployment, "archive", data, lambda spare: operations.restore_into(spare, deployment.archive_of(node.host)))

@@ -1,5 +1,7 @@
 """The nodes of a run, and what the current round's steps allow them to lose."""
 import dataclasses
+import functools
+import math
 import random
 import re
 import shutil
@@ -7,13 +9,15 @@ import shutil
 from consistency.outcomes import Error, Refused
 
 from . import loop, report, world
-from .client import Connection, OnPrimary
+from .client import PORT, Connection, OnPrimary
 from .modes import MODES
 from .network import Network
-from .node import Node
+from .node import PASSWORD, USER, Node
 from .passwords import Passwords
+from .spare import Spare
 
 PEER_PORT = 16379
+FOLLOWER_HOST, FOLLOWER_SETTINGS = 5, ("appendonly", "save", "appendfsync", "proxies", "worker-crash")
 RECOVERY_S = 90  # for service to resume after the last fault
 
 
@@ -22,24 +26,49 @@ class Round:
 
     def __init__(self, mode):
         self.mode = mode
+        self.applications = []
         self.faults = set()  # the kinds so far
-        self.forgetful_hosts = set()  # may have lost writes that they had acknowledged
-        self.has_lost_disk = False
+        self.forgetful_hosts = set()  # whose disks may have lost writes that they had acknowledged
+        self.killed_hosts = set()  # whose processes have all died
+        self.erased_hosts = set()
+        self.absences = []  # the host and the end of each
+        self.has_lost_disk = self.has_operations = False
         self.exports = 0  # that are running
         self.is_over = False
         self.busy_until = 0  # clients are most active around the steps
         self._log_begin = report.log_size()
+        self._first_return = math.inf  # of a forgetful host
+
+    def forget(self, node):
+        if node.host != FOLLOWER_HOST:
+            self.forgetful_hosts.add(node.host)
+
+    def note_return(self, node):
+        if node.host in self.forgetful_hosts:
+            self._first_return = min(self._first_return, world.now())
 
     @property
-    def has_failed_over(self):
-        return bool(self.faults and re.search(r"in epoch \d+ \((?!handover|first election)", report.log_since(self._log_begin)))
+    def failovers(self):
+        return len(re.findall(r"in epoch \d+ \((?!handover|first election)", report.log_since(self._log_begin))) if self.faults else 0
 
     @property
     def is_exact(self):
         """Must the cluster have behaved like one server that loses nothing?"""
         if self.mode.is_strong:
             return 2 * len(self.forgetful_hosts) < self.mode.nodes
-        return not self.forgetful_hosts and not self.has_failed_over
+        return not self.forgetful_hosts and not self.failovers
+
+    @property
+    def keeps_confirmed(self):
+        """WAIT 1 finds a write on two nodes. It can be lost only if both lose it, or if one does, and then elects a primary while the
+        other is away."""
+        away = {host for host, end in self.absences if end > self._first_return and host != FOLLOWER_HOST}
+        return not self.forgetful_hosts or len(self.forgetful_hosts | away) == 1
+
+    @property
+    def refuses_nothing(self):
+        """Is it certain that a write which had no reply was not refused?"""
+        return not self.mode.is_cluster and self.faults <= {"power_failure", "kill_all"} and not self.has_operations
 
 
 class Deployment:
@@ -55,11 +84,16 @@ class Deployment:
         self.operator = loop.Lock()
         first_programs = plan.get("upgrade_from", programs)
         self.nodes = [Node(host, first_programs, self._settings_of(host)) for host in range(1, self.mode.nodes + 1)]
+        self.followers = [Node(FOLLOWER_HOST, programs, self._settings_of_follower())] if self.setup["follower"] else []
         self.clock_skew = machine["clock_skew"]
-        for node in self.nodes:
+        for node in self.nodes + self.followers:
             node.machine.sync_ns = int(machine["sync"] * 1e9)
             node.machine.wall_offset_ns = int(rng.random() * self.clock_skew * 1e9)
             node.machine.drift_ppm = rng.randint(-100, 100)
+
+    @functools.cached_property
+    def spare(self):
+        return Spare(self.programs)
 
     @staticmethod
     def archive_of(host):
@@ -76,9 +110,16 @@ class Deployment:
             settings["archive"].mkdir()
         return settings
 
+    def _settings_of_follower(self):
+        """It is a standalone server that follows the first node with REPLICAOF."""
+        own = {name: value for name, value in self.settings.items() if name in FOLLOWER_SETTINGS}
+        login = {"masteruser": USER, "masterauth": PASSWORD} if "requirepass" in self.settings else {}
+        return own | login | {"shards": self.setup["follower"], "replicaof": f"{world.address(1)} {PORT}"}
+
     def erase(self, node):
+        self.round.erased_hosts.add(node.host)
         node.disk.erase()
-        if self.setup["archive"]:
+        if self.setup["archive"] and node in self.nodes:
             shutil.rmtree(self.archive_of(node.host))
             self.archive_of(node.host).mkdir()
 
@@ -123,6 +164,6 @@ class Deployment:
     def reader(self, node):
         """Returns a connection that reads the node's own copy."""
         link = node.connect(30)
-        if self.mode.is_strong or self.mode.redirects:
+        if (self.mode.is_strong or self.mode.redirects) and node in self.nodes:
             link("READONLY")
         return link

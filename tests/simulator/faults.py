@@ -2,6 +2,8 @@
 import contextlib
 import signal
 
+from consistency.outcomes import Error
+
 from . import bulk, loop, report, world
 
 SPIN = "local done = os.clock() + ARGV[1] while os.clock() < done do end"
@@ -16,19 +18,29 @@ def _choose(node, rng, program):
 
 def forget_unsynced(deployment, node):
     if deployment.settings.get("appendfsync") != "always" and not deployment.mode.is_strong:
-        deployment.round.forgetful_hosts.add(node.host)
+        deployment.round.forget(node)
 
 
 def kill(deployment, node, rng, program, times):
     """The process dies in the middle of its work, and its successors possibly in the middle of their recovery."""
     for _ in range(times):
         for pid in _choose(node, rng, program):
-            if pid == node.pid:  # without systemd, the shared memory ends with the supervisor's children
-                forget_unsynced(deployment, node)
+            if pid == node.pid:  # its children end with it
+                deployment.round.killed_hosts.add(node.host)
             world.library.sim_kill_after(pid, rng.randint(1, 300))
             loop.until(lambda: pid not in world.processes(node.host), 0.1, 0.0005)
             node.send_signal(signal.SIGKILL, [pid])
         loop.sleep(rng.choice([0.0005, 0.02]))
+
+
+def kill_all(deployment, node, _, seconds, everywhere):
+    """As when a container exceeds its memory. The machine stays up, and its kernel keeps the files and closes the connections."""
+    with contextlib.ExitStack() as stack:
+        for victim in deployment.nodes if everywhere else [node]:
+            stack.enter_context(victim.held_down())
+            deployment.round.killed_hosts.add(victim.host)
+            victim.send_signal(signal.SIGKILL)
+        loop.sleep(seconds)
 
 
 def crash(_, node, rng, program):
@@ -57,6 +69,7 @@ def switched_off(deployment, node, rng):
         forget_unsynced(deployment, node)
         yield
         deployment.network.reset(node.host)
+        deployment.round.note_return(node)
 
 
 def power_failure(deployment, node, rng, seconds, everywhere):
@@ -71,13 +84,13 @@ def lose_host(deployment, node, rng, seconds):
     with switched_off(deployment, node, rng):
         if not deployment.round.has_lost_disk:
             deployment.round.has_lost_disk = True
-            deployment.round.forgetful_hosts.add(node.host)
+            deployment.round.forget(node)
             deployment.erase(node)
         loop.sleep(seconds)
 
 
 def cut(deployment, node, rng, links, seconds):
-    peers = [peer.host for peer in deployment.nodes if peer is not node]
+    peers = [peer.host for peer in deployment.nodes + deployment.followers if peer is not node]
     peers = [rng.choice(peers)] if links == "one" else peers
     incoming, outgoing = [(peer, node.host) for peer in peers], [(node.host, peer) for peer in peers]
     with deployment.network.cut({"incoming": incoming, "outgoing": outgoing}.get(links, incoming + outgoing)):
@@ -117,3 +130,12 @@ def step_clock(_deployment, node, _, by, seconds):
 
 def slow_script(_, node, rng, seconds):
     node.ask("EVAL", SPIN, 1, f"slow{rng.randrange(100)}", seconds, seconds=60)
+
+
+def slow_read(deployment, node, rng, shards, seconds):
+    """A report, which is sent to a replica because it is slow. In cluster mode its keys have one slot."""
+    name = deployment.name(bulk.FAMILY)
+    keys = [name] if deployment.mode.redirects else [f"slow{i}" for i in rng.sample(range(100), 1 if shards == "one" else 20)]
+    with contextlib.suppress(Error), deployment.reader(node) as link:
+        link.takes_any_error = True
+        link("EVAL_RO", SPIN, len(keys), *keys, seconds)

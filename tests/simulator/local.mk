@@ -28,6 +28,7 @@ EXTRA_DIST += \
 	tests/simulator/applications/base.py \
 	tests/simulator/applications/caches.py \
 	tests/simulator/applications/churn.py \
+	tests/simulator/applications/counters.py \
 	tests/simulator/applications/documents.py \
 	tests/simulator/applications/history.py \
 	tests/simulator/applications/jobs.py \
@@ -52,10 +53,13 @@ EXTRA_DIST += \
 	tests/simulator/operations.py \
 	tests/simulator/passwords.py \
 	tests/simulator/plan.py \
+	tests/simulator/prefixes.py \
 	tests/simulator/process_tests.py \
 	tests/simulator/report.py \
 	tests/simulator/shrink.py \
+	tests/simulator/spare.py \
 	tests/simulator/test_planted.py \
+	tests/simulator/test_prefixes.py \
 	tests/simulator/test_seeds.py \
 	tests/simulator/trial.py \
 	tests/simulator/waiting.list \

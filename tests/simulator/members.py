@@ -44,7 +44,7 @@ def forget_and_join(deployment, node, rng):
     peer = rng.choice([peer for peer in deployment.nodes if peer is not node])
     with faults.switched_off(deployment, node, rng):
         deployment.round.faults.add("lose_host")
-        deployment.round.forgetful_hosts.add(node.host)
+        deployment.round.forget(node)
         deployment.erase(node)
         _repeat(lambda: operations.insist(peer, "cluster", "forget", node.host))
         loop.sleep(1)
@@ -54,12 +54,13 @@ def forget_and_join(deployment, node, rng):
 def repair_shard(deployment, node, rng):
     with node.held_down():
         operations.stop(deployment, node, rng, 0)
-        deployment.round.forgetful_hosts.add(node.host)
+        deployment.round.forget(node)
         for path in sorted((node.disk.path / "wal/shard-0").iterdir()):
             if path.stat().st_size:
                 with open(path, "r+b") as file:
                     file.write(rng.randbytes(DAMAGED_BYTES))
         node.configure({"recover": "peers"})
+        deployment.round.note_return(node)
 
 
 @_procedure

@@ -31,6 +31,11 @@ class Mode:
     def has_primary(self):
         return "writers" in self.settings or self.is_strong or self.redirects
 
+    @property
+    def has_one_writer(self):
+        """For each key."""
+        return self.has_primary or not self.is_cluster
+
 
 MODES = {
     "single": Mode({}, nodes=1),

@@ -83,6 +83,10 @@ class Node:
             if pid in world.processes(self.host):
                 os.kill(pid, number)
 
+    def unsent_files(self):
+        """Returns the bytes of each."""
+        return [path.read_bytes() for path in sorted((self.disk.path / "unsent").rglob("*")) if path.is_file()]
+
     def ctl(self, *words):
         """Returns the exit code and the output of bulkheadctl."""
         login = {"BULKHEAD_USER": USER, "BULKHEAD_PASSWORD": PASSWORD} if self.needs_login else {}

@@ -1,7 +1,13 @@
 """The operator's commands of plan.OPERATIONS. Each returns None, or the reason why it has failed."""
+import re
+import shutil
 import signal
 
-from . import faults, loop, world
+from . import loop, world
+from .client import PORT
+from .deployment import RECOVERY_S
+
+ARCHIVE_S = 15  # for the archiver's next pass
 
 
 def ctl(node, *words):
@@ -44,11 +50,60 @@ def checkpoint(_deployment, node, _):
     return ctl(node, "checkpoint")
 
 
-def export(deployment, node, _):
+def _check_backup(deployment, source, install):
+    """Shows the applications what the backup restores."""
+    def check(link):
+        for application in deployment.round.applications:
+            application.check_backup(link, source)
+    return deployment.spare.examine(install, check)
+
+
+def export(deployment, node, rng):
+    def take_file(spare):
+        shutil.move(path, spare.disk.path / "dump.rdb")
+
+    path, source = world.ROOT / f"export{rng.getrandbits(32)}.rdb", f"the export of {node} at {world.now():.6f}"
     deployment.round.exports += 1
-    failure = insist(node, "export", world.ROOT / "discarded.rdb")
+    failure = insist(node, "export", path)
     deployment.round.exports -= 1
-    return failure
+    return failure or _check_backup(deployment, source, take_file)
+
+
+def restore_into(spare, archive, *options):
+    """A node that has lost its disk begins its latest history empty, and that history has to be named."""
+    failure = ctl(spare, "restore", "--from", archive, *options)
+    latest = re.search(r"history (\d+) was begun", failure or "")
+    return ctl(spare, "restore", "--from", archive, "--history", latest[1], *options) if latest else failure
+
+
+def restore(deployment, node, _, to):
+    """Restores the node's archive on another machine, as of the step's beginning or as far as it reaches."""
+    node, source = node if node in deployment.nodes else deployment.nodes[0], f"the archive at {world.now():.6f}, restored to {to},"
+    clock = node.ask("TIME")
+    if not isinstance(clock, list):
+        return f"TIME: {clock}"
+    if deployment.settings.get("appendfsync") == "no":  # the archive lags by a WAL file
+        loop.sleep(1)
+        ctl(node, "checkpoint")
+
+    def has_reached():
+        reached = re.search(r"archive_reached_time:(\d+)", str(node.ask("INFO", "persistence")))
+        return reached and int(reached[1]) > int(clock[0])
+
+    if not loop.until(has_reached, ARCHIVE_S, 0.5):
+        return f"the archive is more than {ARCHIVE_S} s behind"
+    options = ("--to-time", int(clock[0]) * 1000 + int(clock[1]) // 1000) if to == "time" else ()
+    return _check_backup(deployment, source, lambda spare: restore_into(spare, deployment.archive_of(node.host), *options))
+
+
+def replicaof(deployment, _node, _, seconds):
+    """Promotes the follower, which takes a write of its own, and then has it follow again. Its master's data replaces that write."""
+    follower, = deployment.followers
+    with deployment.operator:
+        failure = _command(follower, "REPLICAOF", "NO", "ONE") or _command(follower, "SET", "promoted", 1)
+        loop.sleep(seconds)
+        has_resumed = loop.until(lambda: str(follower.ask("REPLICAOF", world.address(1), PORT)).startswith("OK"), RECOVERY_S, 0.5)
+    return failure or (None if has_resumed else "REPLICAOF is refused")
 
 
 def reload(_deployment, node, _):
@@ -60,15 +115,18 @@ def pause_clients(_deployment, node, _, commands, seconds):
 
 
 def switch_wal(_deployment, node, _):
-    return (_command(node, "CONFIG", "SET", "appendonly", "yes") or _command(node, "SAVE") or
-            _command(node, "CONFIG", "SET", "appendonly", "no"))
+    failure = (_command(node, "CONFIG", "SET", "appendonly", "yes") or _command(node, "SAVE") or
+               _command(node, "CONFIG", "SET", "appendonly", "no"))
+    if failure:  # the WAL may still be on, and exports are refused until its first checkpoint
+        loop.until(lambda: not _command(node, "SAVE"), RECOVERY_S, 0.5)
+    return failure
 
 
 def stop(deployment, node, _, seconds):
     with node.held_down():
         has_stopped = node.stop()
         if not has_stopped:
-            faults.forget_unsynced(deployment, node)
+            deployment.round.killed_hosts.add(node.host)
             node.send_signal(signal.SIGKILL)
         loop.sleep(seconds)
     return None if has_stopped else "the server does not stop"

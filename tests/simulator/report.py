@@ -25,8 +25,12 @@ def log_size():
     return os.fstat(LOG_FD).st_size
 
 
+def log_bytes_since(position):
+    return os.pread(LOG_FD, log_size() - position, position)
+
+
 def log_since(position):
-    return os.pread(LOG_FD, log_size() - position, position).decode(errors="replace")
+    return log_bytes_since(position).decode(errors="replace")
 
 
 def violation(check, text):

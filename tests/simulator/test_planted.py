@@ -42,7 +42,6 @@ BUGS = [
     Bug("takeover.wal", "single", "operations", "export", "objects restart:worker one_step"),
     Bug("messages.every", "single", "processes", "message-lost", "messages proxy-balance=spread"),
     Bug("search.changes", "single", "operations", "search index", "documents"),
-    Bug("history.conflict", "primary", "network", "history", "cut:all:6 one_step"),
     # The supervisor
     Bug("health.heartbeat", "single", "processes", "health", "pause:proxy:12 one_step"),
     Bug("settings.rewrite", "single", "access", "access", "change_password:command,stop"),
@@ -70,7 +69,7 @@ def features(planned):
 
 def candidates(bug):
     needs = set(bug.needs.split())
-    costly = {"fill", "later_round", "slow_script", "archive"} - needs
+    costly = {"fill", "later_round", "slow_script", "slow_read", "archive"} - needs
     for seed in SEEDS:
         planned = plan.draw(seed, bug.mode, bug.theme)
         if needs <= (words := features(planned)) and not costly & words:

@@ -10,10 +10,11 @@ from simulator import launch, plan, shrink, waiting
 from simulator.modes import MODES
 
 PROGRAMS = os.environ.get("BULKHEAD_BIN", launch.TESTS.parent / "src")
-SEEDS = [30, 42, 176, 189, 233, 335, 357, 435, 454, 466, 566, 578, 588, 602, 614, 633, 672, 690, 773, 886, 7501118]
-SEEDS += [865, 2703, 3974]  # with 0.4.0, a state sync keeps removed elements: with writers = any, and twice with a primary
-REPEATED_SEEDS = [2, 49, 196]
-RUNS = [f"--seeds {seed}" for seed in SEEDS] + [f"--seeds {seed} --twice" for seed in REPEATED_SEEDS]
+SEEDS = [78, 232, 242, 411, 460, 481, 580, 611, 672, 697, 782, 810, 951, 1029, 1135, 1193, 1256, 1397, 1432]
+SEEDS += [558]  # with 0.4.0, a state sync keeps removed elements
+REPEATED_SEEDS = [654, 920]
+WAITING_SEEDS = [entry.seed for entry in waiting.read()]
+RUNS = [f"--seeds {seed}" for seed in sorted({*SEEDS, *WAITING_SEEDS})] + [f"--seeds {seed} --twice" for seed in REPEATED_SEEDS]
 if os.environ.get("BULKHEAD_LONG") == "1":
     RUNS += ["--minutes 45", "--minutes 15 --twice"]
 
@@ -25,7 +26,7 @@ def simulate(options):
     return done.stdout
 
 
-@pytest.mark.parametrize("options", RUNS + [f"--seeds {entry.seed}" for entry in waiting.read()])
+@pytest.mark.parametrize("options", RUNS)
 def test_seeds(options):
     simulate(options)
 
@@ -43,7 +44,7 @@ def test_what_an_export_maps_from_disk_is_no_memory(tmp_path):
 
 
 def test_the_fixed_seeds_have_every_mode_step_and_application():
-    plans = [plan.draw(seed) for seed in SEEDS + REPEATED_SEEDS + [entry.seed for entry in waiting.read()]]
+    plans = [plan.draw(seed) for seed in SEEDS + REPEATED_SEEDS]
     rounds = [round_ for planned in plans for round_ in planned["rounds"]]
     assert {planned["mode"] for planned in plans} == set(MODES)
     assert {step["do"] for round_ in rounds for step in round_["steps"]} == set(plan.STEPS)

@@ -5,6 +5,7 @@ data is made durable on all nodes, so no later step may change it.
 """
 import contextlib
 import json
+import math
 import os
 import random
 import sys
@@ -31,6 +32,8 @@ class Trial:
     def __init__(self, whole, programs):
         self.plan, self.deployment = whole, Deployment(whole, programs)
         self.data = {}
+        self.primary = None  # as of the round's beginning, or its last handover
+        self.struck = set()  # the nodes of the steps since then
         self.absence = contextlib.ExitStack()  # of the member that is down during the first round
 
     def _find_primary(self):
@@ -45,6 +48,7 @@ class Trial:
         if setup["index"]:
             deployment.insist(deployment.name("documents"), lambda link: link(*applications.documents.CREATE_INDEX))
         self._make_durable()
+        copies.await_followers(deployment)
         if setup["member_down"]:
             self.absence.enter_context(deployment.nodes[-1].held_down())
             deployment.nodes[-1].stop()
@@ -61,17 +65,33 @@ class Trial:
         elif deployment.mode.has_wal:
             deployment.insist("health", lambda link: (health.write_canary("health", link), link("WAITAOF", 1, 0, 0)))
 
-    def _run_step(self, step, primary, is_alone):
+    def _choose_node(self, step, rng):
+        """A step on `another` replica avoids those of the earlier steps."""
+        replicas = [node for node in self.deployment.running + self.deployment.followers if node is not self.primary]
+        if step["on"] == "another":
+            replicas = [node for node in replicas if node not in self.struck] or replicas
+        return rng.choice(replicas) if step["on"] != "primary" and replicas else self.primary
+
+    def _run_step(self, step, is_alone):
         deployment, kind, rng = self.deployment, step["do"], reseed(step["seed"])
-        replicas = [node for node in deployment.running if node is not primary]
-        node = rng.choice(replicas) if step["on"] == "replica" and replicas else primary
+        round_, node = deployment.round, self._choose_node(step, rng)
+        if node in deployment.followers and kind not in plan.FOR_FOLLOWER:
+            node = deployment.nodes[0]
+        self.struck.add(node)
         report.log(f"STEP on {node}: {plan.describe_step(step)}")
-        deployment.round.busy_until = now() + BUSY_S
+        round_.busy_until = now() + BUSY_S
         if kind in plan.FAULTS:
-            deployment.round.faults.add(kind)
+            round_.faults.add(kind)
+        round_.has_operations |= kind not in plan.FAULTS
+        absence = [node.host, math.inf]
+        round_.absences += [] if kind in plan.LEAVE_NODE_HEARD else [absence]
         function = getattr(faults if kind in plan.FAULTS else members if kind in plan.PROCEDURES else operations, kind)
         failure = function(deployment, node, rng, **{name: step[name] for name in plan.STEPS[kind]})
         report.log(f"END of {kind} on {node}" + (f": {failure}" if failure else ""))
+        if kind in ("pause", "fall_behind"):  # after other steps, a node needs some time to return
+            absence[1] = now()
+        if kind == "failover":
+            self.primary, self.struck = self._find_primary() or self.primary, set()
         if failure and is_alone:
             report.violation("operation", f"{kind} has failed on a healthy deployment: {failure}")
 
@@ -87,25 +107,26 @@ class Trial:
 
     def _run_steps(self, steps):
         deployment, begun = self.deployment, []
-        primary = self._find_primary() or deployment.nodes[0]
-        is_alone = len(steps) == 1 and deployment.running == deployment.nodes
+        self.primary, self.struck = self._find_primary() or deployment.nodes[0], set()
+        is_complete = deployment.running == deployment.nodes
+        is_alone = len(steps) == 1 and is_complete
         for step in steps:
             if begun:
                 self._await_time_of(step, begun[-1])
-            begun.append(loop.start(self._run_step, step, primary, is_alone))
+            begun.append(loop.start(self._run_step, step, is_alone))
+        if plan.is_plain_failover(steps) and is_complete and deployment.mode.has_primary and not deployment.mode.is_strong:
+            health.time_failover(deployment)
         loop.join(begun)
-
-    def _keeps_history(self):
-        mode = self.deployment.mode
-        return mode.has_primary and not mode.is_strong and "upgrade_from" not in self.plan
 
     def _run_round(self, number, planned):
         deployment = self.deployment
         report.log(f"ROUND {number}")
         reseed(planned["seed"])
         round_ = deployment.round = Round(deployment.mode)
-        running = [applications.KINDS[name](deployment, f"{name}{number}", random.Random(f"{name}{planned['seed']}"))
-                   for name in planned["applications"] + ["history"] * self._keeps_history()]
+        running = round_.applications = [
+            applications.KINDS[name](deployment, f"{name}{number}", random.Random(f"{name}{planned['seed']}"))
+            for name in planned["applications"]]
+        round_.absences += [[node.host, math.inf] for node in deployment.nodes if not node.is_up]
         clients = [client for application in running for client in application.start()] + [loop.start(health.watch, deployment)]
         round_.busy_until = now() + 2 * BUSY_S
         loop.sleep(BUSY_S)
@@ -113,6 +134,8 @@ class Trial:
         self.absence.close()
         loop.sleep(BUSY_S)
         loop.later(5, lambda: setattr(round_, "is_over", True))
+        if round_.failovers:
+            health.await_rejoin(deployment)
         health.await_recovery(deployment)
         round_.is_over = True
         loop.join(clients)
@@ -123,6 +146,7 @@ class Trial:
     def _check(self, running):
         deployment = self.deployment
         data = copies.await_agreement(deployment)
+        copies.await_followers(deployment)
         copies.check_audits(deployment)
         bulk.check_fill(deployment)
         if deployment.mode.has_wal or not deployment.setup["fill"]:

@@ -1,6 +1,7 @@
-"""The applications of plan.APPLICATIONS, and History, which runs in every round that can have an asynchronous failover."""
+"""The applications of plan.APPLICATIONS."""
 from .caches import Caches
 from .churn import Churn
+from .counters import Counters, ManyCounters
 from .documents import Documents
 from .history import History
 from .jobs import ImpatientJobs, Jobs
@@ -11,4 +12,5 @@ from .totals import Expiry, Ledger, Merges, Transfers
 
 KINDS = {"objects": Objects, "transactions": Transactions, "jobs": Jobs, "impatient_jobs": ImpatientJobs, "transfers": Transfers,
          "ledger": Ledger, "messages": Messages, "expiry": Expiry, "documents": Documents, "merges": Merges, "caches": Caches,
-         "monitoring": Monitoring, "churn": Churn, "history": History}
+         "monitoring": Monitoring, "churn": Churn, "history": History, "counters": Counters,
+         "many_counters": ManyCounters}

@@ -27,6 +27,9 @@ class Application:
         """Runs after the round, when the nodes agree."""
         raise NotImplementedError
 
+    def check_backup(self, link, source):
+        """Runs during the round, with a connection to a server that has started from an export or an archive."""
+
     def connect(self):
         return self.deployment.connect(self.name, self.rng.sample(self.nodes, len(self.nodes)), self.rng.choice([2, 20]),
                                        self.needs_current_reads)

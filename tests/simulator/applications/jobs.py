@@ -53,13 +53,16 @@ class Jobs(Application):
         return next(later, math.inf)
 
     def check(self, link):
-        if not self.round.is_exact:
-            return
+        """A prefix of the history may lack a job's push or its pop, but it has no job twice and none that was refused."""
         queued = [job for queue in self.queues for job in link("LRANGE", queue, 0, -1)]
-        seen = collections.Counter(queued + [job for job, _ in self.delivered])
+        seen = collections.Counter(queued + [job for job, _ in self.delivered if self.round.is_exact])
         for job, count in seen.items():
             if count > (job in self.pushed or job in self.doubtful):
                 report.violation("job-repeated", f"{self.name}: {job} came {count} times; {self.pushed.get(job, 'refused')}")
+        if self.round.is_exact:
+            self._check_losses(seen)
+
+    def _check_losses(self, seen):
         pops = sorted(self.unread_pops, key=lambda pop: pop[1])
         for gone, job, push in sorted((self._gone_by(push), job, push) for job, push in self.pushed.items() if job not in seen):
             if taker := next((pop for pop in pops if pop[0] <= gone and push.invoked < pop[1]), None):

@@ -34,9 +34,12 @@ class Transfers(Application):
         # An MSET would repair the balances after half a transfer, so only some rounds have it.
         return [self._transfer, self.rng.choice([self._transfer, self._transfer, self._reset]), self._audit]
 
+    def check_backup(self, link, source):
+        self._audit(link)
+
     def check(self, link):
         self._audit(link)
-        if self.wrong_reads and (self.round.is_exact or not self.mode.is_cluster):
+        if self.wrong_reads and (self.round.is_exact or self.mode.has_one_writer):
             report.violation("atomicity", f"{self.name}: the balances {self.wrong_reads[0]} do not add up to 0")
 
 
