@@ -176,6 +176,8 @@ EXTRA_DIST += \
 	docs/adr/0215-a-torn-replica-can-roll-back.md \
 	docs/adr/0216-data-that-nobody-waited-for.md \
 	docs/adr/0230-without-a-wal-the-node-fails-as-a-whole.md \
+	docs/adr/0240-every-copy-is-a-cut.md \
+	docs/adr/0241-replies-wait-for-lagging-parts.md \
 	docs/adr/0245-unwritten-frames-are-mirrored.md \
 	docs/adr/0253-wait-confirms-a-position-in-one-history.md \
 	docs/adr/0206-packages-are-built-with-a-profile.md \

@@ -460,6 +460,8 @@ EXTRA_DIST += \
 	tests/fixtures/v4/contents.json.gz \
 	tests/fixtures/v4/member.tar.gz \
 	tests/fixtures/v4/standalone.tar.gz \
+	tests/fixtures/v5/README.md \
+	tests/fixtures/v5/sections.tar.gz \
 	tests/fuzz/filter_seeds.py \
 	tests/fuzz/rdb_seeds.py \
 	tests/fuzz/restore_seeds.py \
@@ -619,6 +621,7 @@ EXTRA_DIST += \
 	tests/model/whole.pml \
 	tests/model/hold.pml \
 	tests/model/log.pml \
+	tests/model/cut.pml \
 	tests/model/escrow.pml \
 	tests/model/fence.pml \
 	tests/model/order.pml \
@@ -883,6 +886,7 @@ EXTRA_DIST += \
 	tests/process/test_passing_reads.py \
 	tests/process/test_pipeline_order.py \
 	tests/process/test_power.py \
+	tests/process/test_prefix.py \
 	tests/process/test_prerequisites.py \
 	tests/process/test_procedures.py \
 	tests/process/test_programs.py \

@@ -162,29 +162,6 @@ static uint64_t prune(struct tx_log *log, const struct tx_savepoint *since)
 	return sh->journal.frame.len - since->journal_len;
 }
 
-bool wal_has_room_for_part(const struct log_words *log)
-{
-	return log->part_tail - log->part_head < LOG_PARTS_MAX;
-}
-
-/* Where there is no place left, the last one stands for several: they are final in one step, and
- * later than each of them alone would be. */
-static void add_part(struct shard *sh, const struct log_part *part)
-{
-	struct log_words *log = &sh->page->log;
-	struct log_part *last = &log->part[(log->part_tail - 1) % LOG_PARTS_MAX];
-	tx_touch_quiet(sh, &log->part_tail, 2 * sizeof(uint64_t));
-	log->last_key = part->key;
-	if (wal_has_room_for_part(log)) {
-		log->part[log->part_tail++ % LOG_PARTS_MAX] = *part;
-		return;
-	}
-	tx_touch_quiet(sh, last, sizeof(*last));
-	last->end = part->end;
-	last->last_key = part->key;
-	last->shards |= part->shards;
-}
-
 static void put_long_frame(const struct wal *wal, uint64_t lsn)
 {
 	struct journal *j = &wal->sh->journal;
@@ -211,25 +188,26 @@ static void append(struct shard *sh)
 	struct journal *j = &sh->journal;
 	struct log_words *log = &sh->page->log;
 	struct wal *wal = j->wal;
-	struct log_part part = { .key = log->key_base + j->key, .shards = j->shards };
-	if (j->frame.len == 0 && part.shards == 0)
+	struct wal_sectioner *s = &wal->sectioner;
+	if (j->frame.len == 0 && j->shards == 0 && !s->is_forced)
 		return;
 	if (j->frame.len == 0)
 		buf_append(&j->frame, &empty, sizeof(empty));
 	uint64_t lsn = atomic_load_explicit(&log->end, memory_order_relaxed);
-	wal_frame_close(&j->frame, load(&log->stable), part.shards ? part.key : log->last_key,
-			part.shards);
+	const uint32_t flags =
+		j->shards == 0 && wal_section_goes_on(s, lsn) ? 0 : wal_section_begin(s, sh, lsn);
+	const uint64_t ended = s->begins_batch ? 0 : j->shards;
+	wal_frame_close(&j->frame, load(&log->stable),
+			ended ? log->key_base + j->key : log->last_key, ended, flags);
 	uint64_t len = j->frame.len;
 	const bool is_long =
 		len > WAL_RING_FRAME_MAX || (len > SPILL_BYTES_MIN && spill_has(j->frame.data));
 	while (!wal_has_room(log, is_long ? UINT64_MAX : len) ||
 	       lsn - load(&log->written) > wal->unwritten_max)
 		wal->wait(wal);
-	part.last_key = part.key;
-	part.begin = lsn;
-	part.end = lsn + len;
-	if (part.shards)
-		add_part(sh, &part);
+	if (j->shards != 0)
+		wal_add_part(sh, lsn, ended ? lsn + len : UINT64_MAX);
+	s->begins_batch = s->is_forced = false;
 	if (is_long) {
 		put_long_frame(wal, lsn);
 		tx_touch_quiet(sh, &log->long_begin, 2 * sizeof(uint64_t));

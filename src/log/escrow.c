@@ -43,10 +43,17 @@ void escrow_spare(const struct escrow *e, unsigned shard, struct wal_found *foun
 {
 	size_t left = 0;
 	for (size_t i = 0; i < found->count; i++) {
-		if (found->part[i].key > e->head.kept[shard] || FAULT_BREAKS("escrow.kept"))
-			found->part[left++] = found->part[i];
+		const struct log_part *part = &found->part[i];
+		/* A batch that the shard had begun gets its end from the escrow. */
+		const uint64_t kept =
+			part->key > found->last_key ? e->head.owed[shard] : e->head.kept[shard];
+		if (part->key > kept || FAULT_BREAKS("escrow.kept"))
+			found->part[left++] = *part;
 	}
 	found->count = left;
+	if (!FAULT_BREAKS("escrow.kept"))
+		found->floor =
+			wal_point_max(found->floor, (struct log_point){ e->head.kept[shard], 0 });
 }
 
 static uint32_t head_crc(const struct escrow_head *head)

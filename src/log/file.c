@@ -8,6 +8,7 @@
 
 #include "bulkhead/base/colocate.h"
 #include "bulkhead/base/hash.h"
+#include "bulkhead/ipc/shardpage.h"
 
 const struct wal_io wal_disk = { pread, pwrite, fdatasync, fsync, close, ftruncate };
 
@@ -55,7 +56,7 @@ static struct wal_head head_of(const struct wal_file *f, uint32_t shard, uint32_
 {
 	const uint32_t rule_len = (uint32_t)strlen(colocate_current.text);
 	struct wal_head head = { .magic = WAL_MAGIC,
-				 .version = rule_len > 0 ? WAL_VERSION_COLOCATED : WAL_VERSION,
+				 .version = WAL_VERSION,
 				 .shard = shard,
 				 .shards = shards,
 				 .rule_len = rule_len,
@@ -88,6 +89,24 @@ int wal_write_mark(const struct wal_io *io, const struct wal_file *f, uint64_t s
 	return wal_write_all(io, f->fd, &mark, sizeof(mark), WAL_MARK_AT);
 }
 
+int wal_write_complete(const struct wal_io *io, const struct wal_file *f,
+		       const struct log_point *point)
+{
+	struct wal_complete record = { .key = point->key, .count = point->count };
+	record.crc = crc32c(0, &record, offsetof(struct wal_complete, crc));
+	return wal_write_all(io, f->fd, &record, sizeof(record), WAL_COMPLETE_AT);
+}
+
+int wal_read_complete(const struct wal_io *io, const struct wal_file *f, struct log_point *ret)
+{
+	struct wal_complete record = { 0 };
+	uint64_t got;
+	const int err = wal_read_all(io, f->fd, &record, sizeof(record), WAL_COMPLETE_AT, &got);
+	if (err == 0 && record.crc == crc32c(0, &record, offsetof(struct wal_complete, crc)))
+		*ret = (struct log_point){ record.key, record.count };
+	return err;
+}
+
 static bool is_mark_whole(const struct wal_mark *mark)
 {
 	return mark->crc == crc32c(0, mark, offsetof(struct wal_mark, crc));
@@ -115,8 +134,9 @@ int wal_read_head(const struct wal_io *io, struct wal_file *f, uint32_t shard,
 	memcpy(&head, bytes, sizeof(head));
 	memcpy(&mark, bytes + WAL_MARK_AT, sizeof(mark));
 	const struct wal_head own = head_of(f, shard, head.shards);
-	bool is_ours = head.version == own.version && head.rule_crc == own.rule_crc &&
-		       head.shard == shard && head.number == f->number;
+	bool is_ours = head.version >= 1 && head.version <= own.version &&
+		       head.rule_crc == own.rule_crc && head.shard == shard &&
+		       head.number == f->number;
 	if (wal_head_is_whole(&head))
 		*ret = is_ours ? WAL_HEAD_GOOD : WAL_HEAD_FOREIGN;
 	else /* the first write to a file is at the mark or after it */

@@ -16,13 +16,15 @@ enum { BLANK_CHUNK = 64 << 10 };
 /* ---- which ones there are ---- */
 
 static int read_head(const struct wal_files *files, uint64_t number, struct wal_segment *ret,
-		     enum wal_head_state *ret_state)
+		     enum wal_head_state *ret_state, struct log_point *ret_complete)
 {
 	struct wal_file f = { .number = number, .fd = files->open(files->arg, number) };
 	if (f.fd < 0)
 		return f.fd;
 	*ret = (struct wal_segment){ .number = number };
 	int err = wal_read_head(files->io, &f, files->shard, ret_state, &ret->shards, &ret->stable);
+	if (err == 0 && *ret_state == WAL_HEAD_GOOD && ret_complete != NULL)
+		err = wal_read_complete(files->io, &f, ret_complete);
 	ret->begin = f.begin;
 	files->io->close(f.fd);
 	return err;
@@ -56,7 +58,7 @@ void wal_find_segments(const struct wal_files *files, struct wal_index *ret)
 	for (uint64_t number = files->first; number <= files->last; number++) {
 		enum wal_head_state state;
 		struct wal_segment s;
-		int err = read_head(files, number, &s, &state);
+		int err = read_head(files, number, &s, &state, &ret->complete);
 		if (err == 0 && state == WAL_HEAD_GOOD)
 			add(ret, &s);
 		if (err == 0 && state == WAL_HEAD_BAD && number == files->first)
@@ -114,7 +116,7 @@ static void look_behind(const struct wal_files *files, uint64_t number, struct w
 		struct wal_segment s;
 		struct wal_reader r;
 		enum wal_head_state state;
-		if (read_head(files, number, &s, &state) != 0 || state != WAL_HEAD_BAD)
+		if (read_head(files, number, &s, &state, NULL) != 0 || state != WAL_HEAD_BAD)
 			continue;
 		struct wal_file f = { .number = number,
 				      .fd = files->open(files->arg, number),

@@ -8,6 +8,7 @@ src_log_liblog_a_SOURCES = \
 	src/log/checkpoint_postponed.c \
 	src/log/checkpoint_read.c \
 	src/log/checkpoint_sum.c \
+	src/log/cut.c \
 	src/log/escrow.c \
 	src/log/file.c \
 	src/log/files.c \
@@ -22,6 +23,7 @@ src_log_liblog_a_SOURCES = \
 	src/log/recovery.c \
 	src/log/reshard_stream.c \
 	src/log/rule.c \
+	src/log/section.c \
 	src/log/split.c \
 	src/log/unsynced.c \
 	src/log/writer.c

@@ -22,7 +22,7 @@ static uint32_t newer_wal(int fd)
 
 	if (pread(fd, &head, sizeof(head), 0) != sizeof(head) || !wal_head_is_whole(&head))
 		return 0;
-	return head.version > WAL_VERSION_COLOCATED ? head.version : 0;
+	return head.version > WAL_VERSION ? head.version : 0;
 }
 
 static uint32_t newer_checkpoint(int fd)

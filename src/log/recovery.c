@@ -202,30 +202,77 @@ const char *wal_apply(struct shard *sh, const struct wal_view *frame, unsigned f
 
 /* ---- what operations over several shards there are ---- */
 
-bool wal_note_part(void *arg, const struct wal_view *frame)
+/* A batch is found by its first frame, and again by its last one. */
+static void note_part(struct wal_found *found, const struct wal_view *frame, uint64_t key,
+		      uint64_t shards)
+{
+	const uint64_t end = frame->shards != 0 ? frame->lsn + frame->bytes : UINT64_MAX;
+	struct log_part *last = found->count > 0 ? &found->part[found->count - 1] : NULL;
+	if (last && last->end == UINT64_MAX)
+		last->end = last->key == key ? end : frame->lsn;
+	if (last && last->key == key)
+		return;
+	if (found->count == found->cap) {
+		found->cap = found->cap * 2 + 64;
+		found->part = mem_realloc(found->part, found->cap * sizeof(*found->part));
+	}
+	found->part[found->count++] =
+		(struct log_part){ .begin = frame->lsn, .end = end, .key = key, .shards = shards };
+}
+
+bool wal_note_frame(void *arg, const struct wal_view *frame)
 {
 	struct wal_found *found = arg;
+	const struct wal_opening *o = &frame->opening;
 	found->last_key = frame->key;
-	if (frame->shards == 0)
-		return true;
-	MEM_MAKE_ROOM(found->part, found->count, found->cap, 64);
-	found->part[found->count++] = (struct log_part){ .begin = frame->lsn,
-							 .end = frame->lsn + frame->bytes,
-							 .key = frame->key,
-							 .shards = frame->shards };
+	found->end = frame->lsn + frame->bytes;
+	if (frame->has_opening)
+		wal_sections_add(&found->sections, frame->lsn, o->point, o->needs, o->need_count);
+	if (frame->shards != 0)
+		note_part(found, frame, frame->key, frame->shards);
+	else if (o->batch_shards != 0)
+		note_part(found, frame, o->point.key, o->batch_shards);
 	return true;
+}
+
+static bool note_floor(void *arg, const struct wal_view *frame)
+{
+	struct log_point *floor = arg;
+	if (frame->has_opening)
+		*floor = frame->opening.point;
+	return true;
+}
+
+/* Returns the point of the last section that begins below `stable`, which the other shards' writes
+ * before it are kept for. The survey has read the segments from number `from` on. */
+static struct log_point find_floor(const struct wal_files *files, const struct wal_index *index,
+				   size_t from, const struct wal_sections *s, uint64_t stable)
+{
+	struct log_point floor = { 0 };
+	struct wal_end end;
+	for (size_t i = 0; i < s->count && s->section[i].begin < stable; i++)
+		floor = s->section[i].point;
+	for (; from > 0 && index->segment[from].shards > 1 && (floor.key | floor.count) == 0;
+	     from--)
+		wal_read_segments(files, index, from - 1, index->segment[from].begin, note_floor,
+				  &floor, &end);
+	return floor;
 }
 
 struct wal_end wal_survey(const struct wal_files *files, const struct wal_index *index,
 			  struct wal_found *found)
 {
 	struct wal_end end = { 0 };
-	for (size_t from = index->count; from > 0; from--) {
-		found->count = 0;
-		wal_read_segments(files, index, from - 1, UINT64_MAX, wal_note_part, found, &end);
+	size_t from = index->count;
+	while (from > 0) {
+		found->count = found->sections.count = found->sections.need_count = 0;
+		wal_read_segments(files, index, --from, UINT64_MAX, wal_note_frame, found, &end);
 		if (end.lsn > end.begin && end.stable >= end.begin)
 			break;
 	}
+	found->end = end.lsn;
+	found->complete = index->complete;
+	found->floor = find_floor(files, index, from, &found->sections, end.stable);
 	size_t kept = 0;
 	for (size_t i = 0; i < found->count; i++) {
 		if (found->part[i].end > end.stable)

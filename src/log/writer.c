@@ -69,7 +69,13 @@ void wal_begin(struct wal_writer *w, const struct wal_file *file, const struct w
 	log->salt = 0; /* the LSNs from here on may have had other frames */
 	log->part_head = log->part_tail = 0;
 	log->others_error = 0;
-	log->last_key = end->key;
+	log->last_key = log->part_key = end->key;
+	log->part_shards = 0;
+	for (unsigned s = 0; s < w->shards; s++)
+		log->wanted[s] = 0;
+	log->released_key = 0;
+	log->released = end->lsn;
+	log->urgent = 0;
 	log->disk_key = w->written_key = 0;
 	wal_hand_over(log, end->lsn, end->key);
 }
@@ -143,6 +149,8 @@ static int fill_next(struct wal_writer *w, const struct wal_file *next)
 	int err = w->file.fd >= 0 ? copy_unsynced(w, next) : 0;
 	if (err == 0)
 		err = wal_write_mark(w->io, next, stable, salt(w));
+	if (err == 0 && !FAULT_BREAKS("cut.complete"))
+		err = wal_write_complete(w->io, next, &w->page->log.verdict.cut);
 	if (err == 0)
 		err = wal_write_rule(w->io, next);
 	if (err == 0 && w->io->sync(next->fd) != 0)

@@ -1,7 +1,7 @@
 # proxy: client connections, routing, reply order.
 # Everything but main() is an archive, so that tests can link it.
 noinst_LIBRARIES += src/proxy/libproxy.a
-PROXY_LIBS = src/proxy/libproxy.a src/net/libnet.a src/info/libinfo.a src/feed/libfeed.a $(REDIS_CLUSTER_LIBS) $(COMMAND_LIBS) $(TLS_LIBS) $(SANDBOX_LIBS) $(EV_LIBS)
+PROXY_LIBS = src/proxy/libproxy.a src/net/libnet.a src/info/libinfo.a src/feed/libfeed.a $(REDIS_CLUSTER_LIBS) src/log/liblog.a $(COMMAND_LIBS) $(TLS_LIBS) $(SANDBOX_LIBS) $(EV_LIBS)
 PROXY_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/src/proxy
 src_proxy_libproxy_a_SOURCES = \
 	src/proxy/acl/acl_log.c \
@@ -146,6 +146,7 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/routing/throttle.c \
 	src/proxy/routing/undeclared.c \
 	src/proxy/routing/used.c \
+	src/proxy/routing/withheld.c \
 	src/proxy/search/drop.c \
 	src/proxy/search/followers.c \
 	src/proxy/search/requests.c \

@@ -101,6 +101,7 @@ struct shard_link {
 	struct request_head *batch_begin; /* in the ring; NULL: not in the open batch */
 	struct reply_reader reader;
 	uint64_t reply_position;
+	uint64_t reply_limit, reply_cleared; /* routing/withheld.h */
 	struct doorbell bell;
 	struct ring_rest rest; /* of the requests */
 	uint64_t in_flight;
@@ -342,6 +343,7 @@ struct client {
 	uint64_t message_shards; /* those of them on which it may publish messages */
 	uint64_t syncing_shards; /* appendfsync always: its writes there may not be durable yet */
 	uint64_t last_shards;    /* of its latest request; 0 when nothing is in flight */
+	uint64_t write_shards;   /* the same for its latest write */
 	bool is_last_ordered;    /* a sequence number covers that request: batch.h */
 	enum grouping grouping;
 	uint64_t group_number; /* of the latest group that it has joined */

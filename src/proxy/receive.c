@@ -30,6 +30,7 @@
 #include "routing/blocked.h"
 #include "routing/scripts.h"
 #include "routing/shards.h"
+#include "routing/withheld.h"
 #include "session/session.h"
 #include "stats/cross_shard.h"
 #include "stats/latency.h"
@@ -346,7 +347,7 @@ static void violation(struct shard_link *l)
 /* `worked`: proxy.turn_bytes before the first shard's. */
 static bool drain(struct shard_link *l, uint64_t worked)
 {
-	uint64_t tail = reply_reader_tail(&l->reader);
+	uint64_t tail = l->reply_limit;
 	if (tail == l->reply_position)
 		return false;
 	uint64_t held_before = l->held_stamp;
@@ -393,6 +394,7 @@ static bool drain_each(uint64_t worked)
 	static unsigned first; /* in turn, because long replies may leave nothing for the last */
 	first = (first + 1) % proxy.shard_count;
 	uint64_t shards = shards_to_read(), before = shards & ((1ull << first) - 1);
+	withheld_look(shards);
 	bool any = drain_set(shards & ~before, worked);
 	return drain_set(before, worked) || any;
 }

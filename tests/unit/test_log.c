@@ -4,8 +4,8 @@
  * as operations over several shards, and saves checkpoints meanwhile. Its end comes as the death of
  * all processes, or as a power failure at any step of the disk (test_log.h). Then it starts again
  * from the files, and each shard must hold exactly what it held after some transaction, none of
- * which clients were told of missing, and of each operation over several shards everything or
- * nothing.
+ * which clients were told of missing, of each operation over several shards everything or nothing,
+ * and with each write all that precede it (log/cut.h).
  *
  * A failure prints the seed; SEED and ROUNDS of the environment run it again.
  *
@@ -44,10 +44,15 @@ enum {
 
 /* ---- a node of shards, without processes ---- */
 
+struct positions {
+	uint64_t of[SHARDS_MAX];
+};
+
 /* What the shard held when its log was so long. */
 struct past {
 	uint64_t lsn;
 	uint8_t digest[KEYSPACE_DIGEST_BYTES];
+	struct positions follows; /* the writes that precede that transaction lie before these */
 };
 
 /* The checkpoint that is made (worker/checkpoint/saver.c). */
@@ -62,9 +67,11 @@ struct node_shard {
 	char tag[16]; /* of keys that are this shard's */
 	struct past past[HISTORY_MAX];
 	unsigned past_count;
-	uint64_t told; /* clients know of everything before it */
+	uint64_t told;            /* clients know of everything before it */
+	struct positions arrived; /* what was acknowledged when its requests arrived */
+	struct wal_found live;    /* its sections since the start */
 	enum save_state save;
-	uint64_t cut, number; /* of the checkpoint */
+	uint64_t cut, number; /* of the checkpoint, with the section that follows it */
 };
 
 static struct node_shard node[SHARDS_MAX];
@@ -77,6 +84,7 @@ static struct operation {
 } operations[HISTORY_MAX];
 static unsigned operation_count;
 static uint64_t ticket;
+static struct positions acknowledged;
 
 static uint64_t below(uint64_t n)
 {
@@ -99,7 +107,29 @@ static void remember(struct node_shard *n)
 	struct past *p = &n->past[n->past_count++];
 	ck_assert_uint_lt(n->past_count, HISTORY_MAX);
 	p->lsn = log_of(n)->end;
+	p->follows = n->past_count > 1 && p[-1].lsn < p->lsn ? n->arrived : (struct positions){ 0 };
 	keyspace_digest(&n->h.sh, KEYSPACE_ALL_DBS, p->digest);
+}
+
+static void settle(struct node_shard *n)
+{
+	if (below(2))
+		wal_seal_needs(&n->wal.sectioner);
+	(void)wal_settle(n->h.sh.page, &n->peers, wal_needs_met(&n->wal.sectioner, 0));
+}
+
+static void take_requests(struct node_shard *n)
+{
+	n->arrived = acknowledged;
+	wal_note_arrival(&n->wal.sectioner);
+}
+
+/* As with appendfsync everysec. */
+static void reply(struct node_shard *n)
+{
+	wal_hand_over(log_of(n), log_of(n)->end, log_of(n)->last_key);
+	wal_release(log_of(n), UINT64_MAX);
+	acknowledged.of[n - node] = log_of(n)->end;
 }
 
 /* As the worker and its thread do, in one. */
@@ -110,7 +140,7 @@ static void write_some(struct node_shard *n, bool with_sync)
 	wal_hand_over(log_of(n), log_of(n)->end, log_of(n)->last_key);
 	if (wal_write_committed(&n->writer) == 0 && with_sync)
 		(void)wal_sync(&n->writer);
-	(void)wal_settle(n->h.sh.page, &n->peers);
+	settle(n);
 }
 
 static void wait_for_writer(struct wal *wal)
@@ -148,6 +178,7 @@ static void open_shard(struct node_shard *n)
 					 .file.fd = -1,
 					 .spare.fd = -1 };
 	n->save = SAVE_RESTS;
+	log_of(n)->number = 1;
 }
 
 static void choose_tag(struct node_shard *n)
@@ -200,8 +231,11 @@ static void open_node(uint64_t seed, uint64_t count)
 
 static void end_node(void)
 {
-	for (unsigned i = 0; i < shards; i++)
+	for (unsigned i = 0; i < shards; i++) {
 		buf_free(&node[i].commands.payload);
+		wal_found_fini(&node[i].live);
+		node[i].live = (struct wal_found){ 0 };
+	}
 }
 
 /* ---- a start from files, as worker/wal/log_load.c does it ---- */
@@ -275,7 +309,7 @@ static void judge_all(struct start *start)
 		unsigned i = (unsigned)below(shards);
 		struct log_words *log = log_of(&node[i]);
 		/* Few, however many operations there are: workers sleep between them. */
-		ck_assert_uint_lt(rounds++, 100);
+		ck_assert_uint_lt(rounds++, 200);
 		if (is_done[i])
 			continue;
 		wal_tell_found(log, &start[i].found);
@@ -349,11 +383,58 @@ static void check_operations(void)
 	}
 }
 
+static void check_prefix(const struct positions *cut)
+{
+	for (unsigned i = 0; i < shards; i++) {
+		const struct past *p = node[i].past, *end = p + node[i].past_count;
+		for (; p < end && p->lsn <= cut->of[i]; p++) {
+			for (unsigned s = 0; s < shards; s++) {
+				if (p->follows.of[s] > cut->of[s])
+					ck_abort_msg("seed %" PRIu64 ": shard %u has a write that "
+						     "follows one which shard %u lacks",
+						     sim.seed, i, s);
+			}
+		}
+	}
+}
+
+static void check_recovered_prefix(void)
+{
+	struct positions cut = { 0 };
+	for (unsigned i = 0; i < shards; i++)
+		cut.of[i] = log_of(&node[i])->end;
+	check_prefix(&cut);
+}
+
+/* As a reader of the published words would, which gets the sections from the frames. */
+static void check_live_cut(void)
+{
+	struct wal_live_cut live;
+	struct positions cut = { 0 };
+	wal_cut_take(&node[0].peers, 0, &live);
+	for (unsigned i = 0; i < shards; i++) {
+		struct wal_found *seen = &node[i].live;
+		while (seen->end < live.end[i]) {
+			struct wal_view frame;
+			const void *bytes;
+			const uint64_t n =
+				wal_piece(node[i].h.sh.page, NULL, seen->end, live.end[i], &bytes);
+			if (!wal_frame_read(bytes, n, seen->end, &frame))
+				return; /* a build with a tiny buffer has wrapped it */
+			(void)wal_note_frame(seen, &frame);
+		}
+		cut.of[i] = wal_cut_position(&seen->sections, live.end[i], live.point);
+		ck_assert(live.lagging != 0 || cut.of[i] >= acknowledged.of[i]);
+	}
+	check_prefix(&cut);
+}
+
 /* ---- the node's life ---- */
 
 static void begin_logging(struct node_shard *n)
 {
 	const struct log_words *log = log_of(n);
+	wal_sectioner_init(&n->wal.sectioner, log, &n->peers);
 	wal_attach(&n->wal, &n->h.sh, wait_for_writer);
 	while (n->writer.file.fd < 0 || n->writer.is_spoiled || log->synced != log->end)
 		write_some(n, true);
@@ -364,8 +445,12 @@ static void begin_serving(void)
 {
 	for (unsigned i = 0; i < shards; i++) {
 		log_of(&node[i])->is_complete = 1;
-		(void)wal_settle(node[i].h.sh.page, &node[i].peers);
+		settle(&node[i]);
 		node[i].past_count = 0;
+		node[i].arrived = (struct positions){ 0 };
+		acknowledged.of[i] = log_of(&node[i])->end;
+		wal_found_fini(&node[i].live);
+		node[i].live = (struct wal_found){ .end = log_of(&node[i])->end };
 		remember(&node[i]);
 	}
 	operation_count = 0;
@@ -391,12 +476,13 @@ static bool start_node(const char **ret_why)
 			load_log(&node[i], &start[i]);
 		*ret_why = start[i].refused ? start[i].refused : *ret_why;
 		wal_index_fini(&start[i].index);
-		mem_free(start[i].found.part);
+		wal_found_fini(&start[i].found);
 	}
 	for (unsigned i = 0; i < shards && !*ret_why; i++)
 		check_shard(&node[i]);
 	if (!*ret_why) {
 		check_operations();
+		check_recovered_prefix();
 		for (unsigned i = 0; i < shards; i++)
 			begin_logging(&node[i]);
 		if (!sim.is_off)
@@ -444,7 +530,7 @@ static void change(struct node_shard *n)
 		tx_rollback_to(&n->h.sh, &before);
 }
 
-static void change_alone(struct node_shard *n)
+static void run_request(struct node_shard *n)
 {
 	n->h.now_ms += below(200);
 	n->h.db = (unsigned)below(2);
@@ -458,34 +544,84 @@ static void change_alone(struct node_shard *n)
 	remember(n);
 }
 
-/* An operation over some shards, in key order on each; they do their parts one after the other. */
+static void change_alone(struct node_shard *n)
+{
+	if (below(4) != 0)
+		take_requests(n);
+	run_request(n);
+	if (below(4) != 0)
+		reply(n);
+}
+
+/* Commits the open transaction as the shard's part, or as the beginning of that in a batch. */
+static void commit_part(struct node_shard *n, uint64_t key, uint64_t mask, bool begins_batch)
+{
+	struct shardpage *page = n->h.sh.page;
+	n->h.sh.journal.key = key;
+	n->h.sh.journal.shards = mask;
+	n->wal.sectioner.begins_batch = begins_batch;
+	tx_touch_quiet(&n->h.sh, &page->done, sizeof(page->done));
+	page->done = begins_batch ? page->done : key;
+	tx_commit(&n->h.sh);
+	remember(n);
+}
+
+/* The requests of a pipeline. The first one follows those that `pipeline` names. */
+static void run_batch(struct node_shard *n, uint64_t key, uint64_t mask, struct positions *pipeline)
+{
+	tx_begin(&n->h.sh);
+	commit_part(n, key, mask, true);
+	for (uint64_t i = below(3); i > 0; i--) {
+		n->arrived = *pipeline;
+		run_request(n);
+		if (below(2))
+			reply(n);
+		if (below(4) == 0)
+			write_some(n, below(2));
+	}
+}
+
+/* A transaction or a batch over some shards. They do their parts one after the other, and first
+ * run what had arrived before it. The others go on meanwhile. */
 static void change_several(void)
 {
 	uint64_t key = ++ticket << 8, mask = 0;
-	bool waits = below(2);
+	const bool waits = below(2), is_batch = below(2);
+	const struct positions published = acknowledged;
+	struct positions pipeline = published;
 	while (__builtin_popcountll(mask) < 2)
 		mask |= 1ull << below(shards);
 	ck_assert_uint_lt(operation_count, HISTORY_MAX);
 	operations[operation_count++] =
 		(struct operation){ log_of(&node[0])->key_base + key, mask };
-	for (unsigned i = 0; i < shards; i++) {
+	for (uint64_t left = mask; left != 0;) {
+		const unsigned i = (unsigned)below(shards);
 		struct node_shard *n = &node[i];
-		struct shardpage *page = n->h.sh.page;
-		if (!(mask >> i & 1))
+		if (!(left >> i & 1)) {
+			if (below(3) == 0)
+				change_alone(n);
 			continue;
-		while (!wal_has_room_for_part(&page->log) && waits)
+		}
+		left &= ~(1ull << i);
+		while (!wal_has_room_for_part(log_of(n)) && waits)
 			write_some(n, true);
+		wal_note_arrival(&n->wal.sectioner);
+		n->arrived = published;
+		if (below(3) == 0)
+			run_request(n);
+		if (is_batch)
+			run_batch(n, key, mask, &pipeline);
 		tx_begin(&n->h.sh);
-		if (below(4))
+		if (!is_batch && below(4))
 			change(n);
-		n->h.sh.journal.key = key;
-		n->h.sh.journal.shards = mask;
-		tx_touch_quiet(&n->h.sh, &page->done, sizeof(page->done));
-		page->done = key;
-		tx_commit(&n->h.sh);
-		remember(n);
+		commit_part(n, key, mask, false);
+		pipeline.of[i] = log_of(n)->end;
+		if (below(2))
+			reply(n);
 		if (below(4) == 0)
 			write_some(n, below(2));
+		if (is_serving)
+			check_live_cut();
 	}
 }
 
@@ -524,6 +660,12 @@ static void save(struct node_shard *n)
 	n->writer.is_full = true; /* so that it covers the files before */
 	write_some(n, true);
 	bool is_written = copy_data(n, sim_fd(sim_make(shard, SIM_NEW_CHECKPOINT, 0)));
+	if (shards > 1 && !FAULT_BREAKS("checkpoint.point")) {
+		tx_begin(&n->h.sh);
+		wal_force_section(&n->wal.sectioner);
+		tx_commit(&n->h.sh);
+		remember(n);
+	}
 	n->cut = log_of(n)->end;
 	n->number = log_of(n)->file;
 	if (is_written && n->number > 0)
@@ -694,11 +836,38 @@ START_TEST(test_log_every_operation_waits_for_other_disks)
 	struct log_words *log = log_of(&node[0]);
 	change_several();
 	write_some(&node[0], true);
-	wal_note_others_error(log, &node[0].peers, &p, 5);
-	wal_note_others_error(log, &node[0].peers, &p, 5 + WAL_OVERDUE_MS);
+	wal_note_others_error(log, &node[0].peers, &p, true, 5);
+	wal_note_others_error(log, &node[0].peers, &p, true, 5 + WAL_OVERDUE_MS);
 	ck_assert(log->stable < log->end && log->others_error == ETIME);
 	wal_keep(log, log->last_key);
 	ck_assert_uint_eq(log->part_head, log->part_tail);
+	end_life(false);
+	end_node();
+	sim_end();
+}
+END_TEST
+
+START_TEST(test_log_needs_wait_for_other_disks)
+{
+	struct wal_patience p = { 0 };
+	open_node(1, 2);
+	start_well();
+	struct log_words *log = log_of(&node[0]);
+	for (unsigned i = 2; i-- > 0;) {
+		take_requests(&node[i]);
+		for (uint64_t end = log_of(&node[i])->end; end == log_of(&node[i])->end;)
+			run_request(&node[i]);
+		reply(&node[i]);
+	}
+	write_some(&node[0], true);
+	wal_note_others_error(log, &node[0].peers, &p, true, 5);
+	wal_note_others_error(log, &node[0].peers, &p, true, 5 + WAL_OVERDUE_MS);
+	ck_assert(log->stable < log->end && log->others_error == ETIME);
+	/* The other shard's thread syncs, and its worker is busy. */
+	ck_assert(wal_write_committed(&node[1].writer) == 0 && wal_sync(&node[1].writer) == 0);
+	settle(&node[0]);
+	wal_note_others_error(log, &node[0].peers, &p, true, 6 + WAL_OVERDUE_MS);
+	ck_assert(log->stable == log->end && log->others_error == 0);
 	end_life(false);
 	end_node();
 	sim_end();
@@ -741,7 +910,7 @@ static struct wal_end find_end(void)
 	open_shard(&node[0]);
 	survey(&node[0], &s);
 	wal_index_fini(&s.index);
-	mem_free(s.found.part);
+	wal_found_fini(&s.found);
 	harness_close(&node[0].h);
 	return s.end;
 }
@@ -909,6 +1078,11 @@ static const struct broken_rule {
 	{ "log.told", 2, 0 },         /* answered before all shards have it on the disk */
 	{ "log.kept", 2, 0 },         /* a start keeps the half of an operation */
 	{ "log.complete", 3, 0 },     /* final here before others have it, in a start */
+	{ "cut.needs", 2, 0 },        /* a log that has lost its tail is taken for idle */
+	{ "cut.final", 2, 0 },        /* final before the others have what it follows */
+	{ "cut.complete", 3, 0 },     /* a second start takes the first one's cut for a loss */
+	{ "cut.lagging", 2, 0 },      /* a live cut has the half of an operation */
+	{ "checkpoint.point", 3, 0 }, /* what a checkpoint follows is cut off */
 	{ "checkpoint.final", 2, 0 }, /* it counts before the log is final up to its cut */
 	{ "checkpoint.name", 1, 0 },  /* the log goes before the checkpoint's name is safe */
 };
@@ -986,6 +1160,7 @@ int main(void)
 		TEST(test_log_needs_one_file_however_long_the_disk_fails),
 		TEST(test_log_many_operations_are_judged_at_once),
 		TEST(test_log_every_operation_waits_for_other_disks),
+		TEST(test_log_needs_wait_for_other_disks),
 		TEST(test_log_can_be_read_while_it_is_written),
 		TEST_SLOW(test_log_survives_power_loss),
 		TEST_SLOW(test_log_survives_a_failing_disk),

@@ -184,6 +184,8 @@ struct proxypage {
 	_Atomic uint64_t client_writes; /* counted only during an import (ipc/import.h) */
 	/* It has no request in flight, and clears this before it reads a horizon for the next. */
 	_Alignas(64) _Atomic bool is_idle;
+	/* It withholds replies until shards have logged their parts: workers ring the doorbell. */
+	_Alignas(64) _Atomic bool awaits_parts;
 };
 _Static_assert(sizeof(struct proxypage) <= PROXYPAGE_BYTES, "fits its segment");
 _Static_assert(offsetof(struct proxypage, intent) == 64, "own cache line");

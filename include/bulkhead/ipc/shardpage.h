@@ -145,7 +145,7 @@ struct script_words {
 /* The frame of an operation over several shards, which is not final before the others have theirs
  * on the disk, too; log/parts.h. */
 struct log_part {
-	uint64_t begin, end; /* the frame */
+	uint64_t begin, end; /* its frames; `end` is UINT64_MAX within a batch */
 	uint64_t key, shards;
 	uint64_t last_key; /* as key, unless this stands for several operations */
 };
@@ -154,6 +154,20 @@ enum { LOG_PARTS_MAX = 64 };
 #else
 enum { LOG_PARTS_MAX = 4096 };
 #endif
+
+/* A place in the order of all shards' writes; log/cut.h. */
+struct log_point {
+	uint64_t key, count;
+};
+
+/* What a shard tells the others in a start from files, to find the cut (log/parts.h). */
+struct log_verdict {
+	_Atomic uint64_t step; /* stored after the fields that it names */
+	uint64_t end, whole;   /* 1: as in struct wal_reach */
+	struct log_point complete;
+	struct log_point best; /* 2: the largest point that its own log vouches for */
+	struct log_point cut;  /* 3: the largest of all shards */
+};
 
 enum { LOG_GIVEN_UP_MAX = 8 };
 
@@ -169,7 +183,8 @@ struct log_words {
 	_Atomic uint64_t end;                  /* [tx] behind the last frame */
 	_Atomic uint64_t long_begin, long_end; /* [tx] of the last frame outside the ring */
 	uint64_t part_tail;                    /* [tx] parts so far */
-	uint64_t last_key;                     /* [tx] of the last one */
+	uint64_t last_key;                     /* [tx] of the last one that has ended */
+	uint64_t part_key, part_shards;        /* [tx] of the last one that has begun */
 	uint64_t part_head;                    /* those before it are final */
 	uint64_t is_complete; /* everything that the arena holds can be had from the log */
 	uint64_t changes;     /* effects told so far, also those that were undone */
@@ -186,6 +201,17 @@ struct log_words {
 	_Atomic uint32_t number;
 	_Atomic uint32_t base; /* enum log_base */
 	uint64_t begun_key;    /* shardpage.done when it began */
+	/* The other shards sync at once while `stable` is below this. */
+	_Atomic uint64_t urgent;
+	/* For the other shards' sections (log/section.h): the largest count in the points of this
+	 * log; the position up to which replies may have left, and part_key by then. */
+	_Alignas(64) _Atomic uint64_t point_count;
+	_Atomic uint64_t released, released_key;
+	/* These change only with a cross-shard operation. The largest key in the points; by shard,
+	 * the last operation with it that has begun before `committed`; and the last of all those,
+	 * which is stored after them. */
+	_Alignas(64) _Atomic uint64_t point_key;
+	_Atomic uint64_t announced_key, wanted[BH_SHARDS_MAX];
 	/* For the other shards: keys that are synced here up to, of the first that is not final,
 	 * and of the first that is not synced by all that take part; `turns` is odd while that one
 	 * changes. */
@@ -194,6 +220,8 @@ struct log_words {
 	/* And while the node starts from files: where the log ends, + 1; last key in it, + 1; how
 	 * often it was looked for what others lack; the first key of that; enum wal_stage. */
 	_Atomic uint64_t found_end, found_key, looks, cut_key, stage;
+	uint64_t found_top; /* the largest key in the files, + 1; stored before found_key */
+	struct log_verdict verdict;
 	/* errno of another shard's log, without which this one cannot become final; ETIME if
 	 * there is none to tell; 0: all is well */
 	_Atomic uint32_t others_error;

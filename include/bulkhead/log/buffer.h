@@ -19,6 +19,8 @@
 #ifndef BULKHEAD_LOG_BUFFER_H
 #define BULKHEAD_LOG_BUFFER_H
 
+#include "bulkhead/log/parts.h"
+#include "bulkhead/log/section.h"
 #include "bulkhead/store/compact.h"
 #include "bulkhead/store/effect.h"
 #include "bulkhead/store/shard.h"
@@ -36,6 +38,7 @@ struct wal {
 	uint64_t unwritten_max; /* with more bytes in the buffer, the next frame waits */
 	bool notes_keys;        /* in the table of log/unsynced.h */
 	const uint8_t *spill;   /* the mapping of the spill file, if a successor can open that */
+	struct wal_sectioner sectioner;
 };
 
 /* From now on each transaction of the shard that changes something leaves a frame. The shard has no
@@ -59,16 +62,13 @@ bool wal_is_long_frame_spilled(const struct shardpage *page);
  * first finds it in what it loads then. */
 static inline void wal_hand_over(struct log_words *log, uint64_t end, uint64_t key)
 {
+	wal_announce_part(log, key);
 	atomic_store_explicit(&log->committed, end, memory_order_release);
 	atomic_store_explicit(&log->committed_key, key, memory_order_release);
 }
 
 /* Is there room for a frame of so many bytes? */
 bool wal_has_room(const struct log_words *log, uint64_t bytes);
-
-/* And for one more operation over several shards that is not final (log/parts.h)? Without it
- * several are final together, and later. */
-bool wal_has_room_for_part(const struct log_words *log);
 
 /* The bytes of the log from `from` on, as many of them up to `to` as lie in one piece. Returns 0 if
  * they are in the spill file, and its mapping `spill` is NULL. */

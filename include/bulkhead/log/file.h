@@ -4,6 +4,7 @@
  *
  *   0      struct wal_head
  *   64     struct wal_mark: how far the log was final when nothing more was to be written
+ *   80     struct wal_complete: the cut that the node started from
  *   128    the text of the placement rule (base/colocate.h)
  *   4096   frames
  *
@@ -17,9 +18,9 @@
 #include <sys/types.h>
 
 #define WAL_MAGIC 0x31676f6c70484275ull
-/* A file with the empty placement rule has the first version, which older releases read. */
-enum { WAL_VERSION = 1, WAL_VERSION_COLOCATED = 2 };
-enum { WAL_MARK_AT = 64, WAL_RULE_AT = 128, WAL_FRAMES_AT = 4096 };
+/* Version 1 has no placement rule, and versions 1 and 2 have no sections. */
+enum { WAL_VERSION = 3 };
+enum { WAL_MARK_AT = 64, WAL_COMPLETE_AT = 80, WAL_RULE_AT = 128, WAL_FRAMES_AT = 4096 };
 /* Of a log that begins behind a checkpoint. One that begins at 0 needs none. */
 enum { WAL_FIRST_POSITION = 8 };
 
@@ -37,6 +38,13 @@ struct wal_mark {
 	uint32_t salt; /* log/mirror.h; 0: none */
 	uint32_t crc;  /* likewise */
 };
+
+struct wal_complete {
+	uint64_t key, count;    /* of the point */
+	uint32_t reserved, crc; /* likewise */
+};
+
+struct log_point;
 
 /* As the system calls of these names: -1 with errno. */
 struct wal_io {
@@ -76,6 +84,12 @@ int wal_write_mark(const struct wal_io *io, const struct wal_file *f, uint64_t s
 		   uint32_t salt);
 /* Sets *ret to 0 if the file has no valid mark. */
 int wal_read_salt(const struct wal_io *io, const struct wal_file *f, uint32_t *ret);
+/* Records the point at which recovery has truncated the log (wal_reach.complete). It must be durable
+ * by the time that the head takes effect. */
+int wal_write_complete(const struct wal_io *io, const struct wal_file *f,
+		       const struct log_point *point);
+/* Leaves *ret alone if the file has none. */
+int wal_read_complete(const struct wal_io *io, const struct wal_file *f, struct log_point *ret);
 
 enum wal_head_state {
 	WAL_HEAD_GOOD,

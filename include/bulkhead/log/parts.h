@@ -29,25 +29,39 @@
  * Where that takes long, because a shard is down or busy, the escrow says what is final
  * (log/escrow.h). Nothing ever becomes final by waiting alone.
  *
- * When the node starts from files, wal_judge() decides what is kept.
+ * When the node starts from files, wal_judge() decides what is kept: it first cuts off incomplete
+ * operations, and then takes the newest cut (log/cut.h) of what is left.
  */
 #ifndef BULKHEAD_LOG_PARTS_H
 #define BULKHEAD_LOG_PARTS_H
 
 #include <stdbool.h>
 
-#include "bulkhead/ipc/shardpage.h"
+#include "bulkhead/log/cut.h"
 
-struct wal_peers {
-	unsigned own, shards;
-	const struct log_words *(*of)(void *arg, unsigned shard);
-	void *arg;
-};
+struct shard;
 
-/* Between transactions: moves log->stable as far as possible; but not before the node's start is
- * complete, as other shards may not have on their disks yet what all have kept. Returns the shards
+/* Is there room for one more operation that is not final? Without it several are final together,
+ * and later. */
+bool wal_has_room_for_part(const struct log_words *log);
+/* The open transaction's frame is the shard's part of journal.key, or begins or ends it. `end` is
+ * UINT64_MAX if it begins a batch. */
+void wal_add_part(struct shard *sh, uint64_t begin, uint64_t end);
+
+void wal_announce_last_part(struct log_words *log);
+/* Stores the last part in log->wanted, unless it is still to be committed. Operations up to
+ * `committed_key` have been, and a batch is begun again if its first frame is rolled back. */
+static inline void wal_announce_part(struct log_words *log, uint64_t committed_key)
+{
+	if (log->part_key != atomic_load_explicit(&log->announced_key, memory_order_relaxed) &&
+	    log->last_key == committed_key)
+		wal_announce_last_part(log);
+}
+
+/* Between transactions: moves log->stable as far as possible, up to `limit` (wal_needs_met()); but
+ * not before the node's start is complete, as other shards may not have on their disks yet what all have kept. Returns the shards
  * that may go on by what has changed here. Worker. */
-uint64_t wal_settle(struct shardpage *page, const struct wal_peers *peers);
+uint64_t wal_settle(struct shardpage *page, const struct wal_peers *peers, uint64_t limit);
 /* Is everything before the position on the disk, and will a start keep it? A checkpoint counts only
  * when that holds for its cut. Any process. */
 bool wal_is_final(const struct log_words *log, uint64_t position);
@@ -59,22 +73,30 @@ void wal_keep(struct log_words *log, uint64_t key);
  * first. */
 struct wal_patience {
 	uint64_t key, since_ms;
+	uint64_t lsn, lsn_since_ms; /* the same for all synced frames */
 };
 enum { WAL_OVERDUE_MS = 10000 };
 /* Sets log->others_error while an operation waits for a shard whose disk refuses, directly or by
  * way of others, or for an escrow that is overdue: what is written behind it could be cut off with
- * it. After each wal_settle(); `now_ms` is monotonic. */
+ * it. The same holds for needs that are overdue, if the other shards sync by themselves. After each
+ * wal_settle(); `now_ms` is monotonic. */
 void wal_note_others_error(struct log_words *log, const struct wal_peers *peers,
-			   struct wal_patience *p, uint64_t now_ms);
+			   struct wal_patience *p, bool others_sync, uint64_t now_ms);
 
 /* ---- a start from files ---- */
 
-/* Operations that the log holds beyond what was final, oldest first. */
+/* What the log holds beyond what was final, oldest first. Zeros: nothing. */
 struct wal_found {
 	struct log_part *part;
 	size_t count, cap;
-	uint64_t last_key; /* of any operation in the log; 0: none */
+	uint64_t last_key; /* of any operation that has ended in the log; 0: none */
+	struct wal_sections sections;
+	uint64_t end;
+	struct log_point floor;    /* the cut at this point was final */
+	struct log_point complete; /* as in struct wal_reach */
 };
+
+void wal_found_fini(struct wal_found *found);
 
 enum wal_judgement {
 	WAL_JUDGED,
@@ -95,12 +117,18 @@ void wal_tell_loss(struct log_words *log);
 /* Tells the others what the log has. Once in a node's life: what was told first stays. */
 void wal_tell_found(struct log_words *log, const struct wal_found *found);
 
-/* WAL_JUDGED: the log is good up to *ret_limit, and log->key_base is set. */
+/* Finds the newest cut that all logs reach. WAL_JUDGED: it lies at *ret_limit in this log, which is
+ * UINT64_MAX for its end, and log->key_base is set. */
 enum wal_judgement wal_judge(struct log_words *log, const struct wal_found *found,
 			     const struct wal_peers *peers, uint64_t *ret_limit);
 /* The same for the logs of all `n` shards, by one process that has read them: ret_limit[i] is how
  * far the log with found[i] is good, UINT64_MAX for all of it. */
 void wal_judge_all(const struct wal_found *found, unsigned n, uint64_t *ret_limit);
+
+/* Once all logs are truncated: returns true if a section before `limit` needs more of another log
+ * than that has kept. Only a new section then lets a copy of the logs reach that cut. */
+bool wal_has_void_needs(const struct wal_found *found, uint64_t limit,
+			const struct wal_peers *peers);
 
 /* What a shard has on the disk. */
 enum wal_stage {

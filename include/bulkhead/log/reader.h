@@ -81,6 +81,7 @@ struct wal_index {
 		uint32_t shards; /* of the node that wrote it */
 	} * segment;
 	size_t count;
+	struct log_point complete; /* by the newest file: wal_write_complete() */
 	bool is_first_damaged; /* the head of the first file */
 	uint64_t emptied;   /* number of an empty file behind them that is not the last; 0: none */
 	struct wal_end end; /* other than WAL_WHOLE: why they cannot be used */

@@ -43,9 +43,9 @@ const char *wal_apply(struct shard *sh, const struct wal_view *frame, unsigned f
 /* Like effect_apply() for an effect with EFFECT_ALL_PARTITIONS, but only on these partitions. */
 bool wal_apply_to_all(struct shard *sh, const struct effect *e, unsigned first, unsigned last);
 
-/* Adds the frame to `arg`, a struct wal_found, if it is part of an operation over several shards.
- * Returns true, so that wal_read_segments() goes on. */
-bool wal_note_part(void *arg, const struct wal_view *frame);
+/* Adds the frame to `arg`, a struct wal_found. Returns true, so that wal_read_segments() goes
+ * on. */
+bool wal_note_frame(void *arg, const struct wal_view *frame);
 
 /* Looks at the last files, as far back as the log was not final, and one frame at least; adds to
  * *found, in which last_key is set, what wal_judge() has to know. Returns where the log ends. */

@@ -71,6 +71,7 @@ static void survey(struct restored *log, uint64_t time_ms, struct wal_found *fou
 	uint64_t intact_ms = 0;
 
 	found->last_key = log->operation;
+	found->end = log->base;
 	wal_reader_init(&r, &wal_disk, &file, log->base, log->limit);
 	while (log->base < log->limit && (next = wal_read_next(&r, &v)) == WAL_FRAME) {
 		bool has_membership = false;
@@ -83,7 +84,7 @@ static void survey(struct restored *log, uint64_t time_ms, struct wal_found *fou
 		}
 		if (frame_ms > intact_ms)
 			intact_ms = frame_ms;
-		(void)wal_note_part(found, &v);
+		(void)wal_note_frame(found, &v);
 		log->is_of_member |= has_membership;
 	}
 	if (next != WAL_FRAME && log->base < log->limit && r.lsn != log->limit)
@@ -102,7 +103,7 @@ void restore_cut(struct restored *logs, unsigned n, uint64_t time_ms)
 	for (unsigned i = 0; i < n; i++) {
 		if (limit[i] < logs[i].limit)
 			logs[i].limit = limit[i];
-		mem_free(found[i].part);
+		wal_found_fini(&found[i]);
 	}
 	mem_free(found);
 	mem_free(limit);

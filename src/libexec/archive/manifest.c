@@ -12,7 +12,7 @@
 
 #define FIRST_WORD "bulkhead-archive"
 #define LAST_WORD "end "
-enum { CRC_DIGITS = 8, VERSION = 3 };
+enum { CRC_DIGITS = 8, VERSION = 4 };
 
 /* Volatile, so that a test can lower it in a copy of the program. */
 static const volatile uint32_t manifest_version_max = VERSION;

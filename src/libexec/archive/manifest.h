@@ -25,8 +25,7 @@
  * A *session* is one life of an archiver, or of a history in that. It is part of the names of what
  * was copied, so two archivers never write the same object, and two histories never share one.
  *
- * The version in the first line is 2 while the manifest names a compressed session, and 3 while a
- * history has a placement rule.
+ * Version 2 has added compressed sessions, 3 placement rules, and 4 logs with sections.
  *
  * Pure functions over memory; any process.
  */

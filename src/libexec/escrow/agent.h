@@ -17,7 +17,8 @@ struct agent_shard {
 	struct shardpage *page; /* written by stand_in.c only */
 	const struct reply_segment *replies;
 	int dir;
-	bool has_refused; /* its disk, what was written for a dead worker */
+	uint64_t released; /* its log's word, once the escrow's key was chosen */
+	bool has_refused;  /* its disk, what was written for a dead worker */
 };
 
 struct agent_requests {

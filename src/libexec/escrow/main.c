@@ -91,6 +91,8 @@ static bool fill(struct agent *a, struct escrow *e)
 {
 	uint64_t until_ms = clock_mono_ms() + (a->order.is_last ? 0 : PATIENCE_MS);
 	unsigned shard;
+	for (unsigned s = 0; s < a->order.shards; s++)
+		a->shard[s].released = a->shard[s].page->log.released;
 	while (!survey_all(a, e, &shard)) {
 		if (clock_mono_ms() >= until_ms) {
 			log_warn("shard %u: WAL not synced; on shards that share a transaction "

@@ -13,7 +13,12 @@ struct cursor {
 	bool has_ended;
 };
 
-/* To the next multi from the position on. What the worker has consumed, the proxy may have written
+static bool is_logged_batch(const struct request_head *head)
+{
+	return head->kind == REQUEST_BATCH_END && head->shards != 0;
+}
+
+/* To the next multi, or end of a logged batch, from the position on. What the worker has consumed, the proxy may have written
  * over; so a record counts only if it still was not consumed after it had been read. */
 static void seek(struct cursor *c)
 {
@@ -28,7 +33,7 @@ static void seek(struct cursor *c)
 			c->position = consumed;
 		else if (r != RING_RECORD)
 			break;
-		else if (c->head.kind == REQUEST_MULTI)
+		else if (c->head.kind == REQUEST_MULTI || is_logged_batch(&c->head))
 			return;
 		else
 			c->position += c->head.bytes;
@@ -68,6 +73,8 @@ static bool is_owed(const struct agent *a, const struct cursor *c)
 		return false; /* it would hide the operation of the proxy whose key that is */
 	if (c->told->dead && bakery_is_void(head->order, c->told->void_from))
 		return false;
+	if (is_logged_batch(head))
+		return true;
 	if (head->command >= COMMAND__COUNT || !command_is_logged(&command_table[head->command]))
 		return false;
 	if (!(head->flags & REQUEST_FENCED))
@@ -84,13 +91,19 @@ static bool fits_segment(struct cursor *c, const struct request_body *body)
 	return c->copied <= c->told->bytes;
 }
 
-/* Who has written for a home has that in its log buffer; so here it owes an empty frame only. */
+/* Who has written for a home has that in its log buffer; so here it owes an empty frame only. So
+ * does a batch: its requests that have not run may yet be withdrawn. */
+static bool owes_empty_frame(const struct request_head *head)
+{
+	return (head->flags & REQUEST_FENCED) || is_logged_batch(head);
+}
+
 static void copy_part(struct cursor *c, struct escrow_part *part, struct escrow *e)
 {
 	struct request_body body;
 	struct buf commands = { 0 };
 	request_body_init(&body);
-	if (!(c->head.flags & REQUEST_FENCED) &&
+	if (!owes_empty_frame(&c->head) &&
 	    request_body_load(&c->reader, c->position, &c->head, &body) && body.argc > 0 &&
 	    fits_segment(c, &body)) {
 		const struct exec x = { .cmd = &command_table[c->head.command],
@@ -120,7 +133,7 @@ bool rings_copy(const struct agent *a, unsigned shard, struct escrow *e)
 		if (part.key > after && is_owed(a, c)) {
 			copy_part(c, &part, e);
 			after = part.key;
-			was_read |= (c->head.flags & REQUEST_FENCED) != 0;
+			was_read |= owes_empty_frame(&c->head);
 		}
 		c->position += c->head.bytes;
 		seek(c);

@@ -33,6 +33,15 @@ static bool is_synced(struct agent *a, unsigned shard)
 	return load(&log->synced) >= end;
 }
 
+/* Recovery keeps the cut at the escrow's operations, so that has to be on the disks (log/cut.h). */
+static bool lacks_released(struct agent *a, unsigned shard)
+{
+	const struct log_words *log = &a->shard[shard].page->log;
+	if (load(&log->synced) < a->shard[shard].released)
+		(void)stand_in(a, shard);
+	return load(&log->synced) < a->shard[shard].released;
+}
+
 /* A round is in no request ring, so the escrow cannot stand in for it (crdt/cut.h). */
 static bool owes_round(const struct agent *a, unsigned shard)
 {
@@ -52,7 +61,8 @@ bool survey_all(struct agent *a, struct escrow *e, unsigned *ret_shard)
 	for (unsigned s = 0; s < a->order.shards; s++) {
 		uint64_t key = load(&a->shard[s].page->log.disk_key);
 		e->head.kept[s] = key < e->head.key ? key : e->head.key;
-		if (!has_log(a, s) || has_gone_on(a, s, e)) { /* nothing is copied in vain */
+		/* Nothing is copied in vain. */
+		if (!has_log(a, s) || lacks_released(a, s) || has_gone_on(a, s, e)) {
 			*ret_shard = s;
 			is_early = true;
 		}

@@ -126,7 +126,7 @@ void cut_logs(struct source *sources, unsigned n, int escrow_fd)
 		uint64_t key = key_before(&found[i], limit[i]);
 		if (key < escrow.head.owed[i])
 			redo(&sources[i], n, &escrow, key);
-		mem_free(found[i].part);
+		wal_found_fini(&found[i]);
 	}
 	buf_free(&escrow.parts);
 	mem_free(found);

@@ -102,6 +102,7 @@ static void reroute_client(struct client *c)
 	mem_free(c->push_marks);
 	c->push_marks = NULL;
 	c->busy_shards = c->message_shards = c->syncing_shards = c->last_shards = 0;
+	c->write_shards = 0;
 	c->written_shards = 0; /* the new files are durable */
 	transaction_reroute(c);
 }

@@ -307,6 +307,7 @@ static void flush(struct client *c)
 		BH_ASSERT(c->pending_count == 0);
 		written_note_answered(&c->written);
 		c->busy_shards = c->message_shards = c->syncing_shards = c->last_shards = 0;
+		c->write_shards = 0;
 		c->flags &= ~(uint32_t)(CLIENT_FENCED | CLIENT_IN_SCRIPT | CLIENT_NAMES_SCRIPT);
 		if (c->wait == WAIT_DATA) {
 			client_end_wait(c, WAIT_DATA);

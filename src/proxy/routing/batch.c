@@ -6,9 +6,11 @@
  * publication cannot fail.
  */
 #include "routing/batch.h"
+#include "routing/scripts.h"
 #include "routing/shards.h"
 
 static uint64_t open_shards;
+static uint64_t linked_shards; /* those of them that log the batch */
 
 struct batch_writes batch_writes;
 
@@ -56,6 +58,27 @@ bool batch_join(struct client *c, unsigned shard, uint32_t record_bytes)
 	return false;
 }
 
+static bool is_ready(uint64_t shards)
+{
+	const unsigned shard = (unsigned)__builtin_ctzll(shards);
+	return proxy.shards[shard].state == SHARD_UP && !scripts_may_become_busy(shard);
+}
+
+bool batch_cannot_link(const struct client *c, uint64_t shards)
+{
+	return batch_needs_link(c, shards) && (!is_ready(c->write_shards) || !is_ready(shards));
+}
+
+bool batch_link(struct client *c, unsigned shard, uint32_t record_bytes)
+{
+	const unsigned previous = (unsigned)__builtin_ctzll(c->write_shards);
+	if (!batch_join(c, previous, 0) || !batch_join(c, shard, record_bytes))
+		return false;
+	if (!FAULT_BREAKS("cut.link"))
+		linked_shards |= 1ull << previous | 1ull << shard;
+	return true;
+}
+
 void batch_publish_shard_write(unsigned shard, uint64_t key)
 {
 	atomic_store_explicit(&proxy.page->last_shard_write[shard], key, memory_order_release);
@@ -85,12 +108,15 @@ void batch_publish(void)
 		bakery_begin(proxy.page, proxy.pages, proxy.page_count, proxy.horizon_max >> 8);
 	for (; open_shards != 0; open_shards &= open_shards - 1) {
 		struct shard_link *l = &proxy.shards[__builtin_ctzll(open_shards)];
-		l->batch_begin->order = key;
+		struct request_head *end = stage_marker(l, REQUEST_BATCH_END);
+		l->batch_begin->order = end->order = key;
+		if (linked_shards >> l->index & 1)
+			l->batch_begin->shards = end->shards = linked_shards;
 		l->batch_begin = NULL;
-		stage_marker(l, REQUEST_BATCH_END)->order = key;
 		batch_submit(l);
 		publish_writes(l->index, key);
 		bakery_sent(proxy.page, l->index, key);
 	}
+	linked_shards = 0;
 	bakery_end(proxy.page);
 }

@@ -25,6 +25,26 @@ static inline bool batch_cover_previous(struct client *c)
 	return c->is_last_ordered;
 }
 
+/* Returns true if no log orders a write to `shards` after c's previous one. */
+static inline bool batch_needs_link(const struct client *c, uint64_t shards)
+{
+	return c->write_shards != 0 && (c->write_shards & shards) == 0;
+}
+
+/* Records that c has sent a write to `shards`. */
+static inline void batch_note_write(struct client *c, uint64_t shards)
+{
+	c->write_shards = proxy.settings.appendonly ? shards : 0;
+}
+
+/* Returns true if c's write to `shards` must wait for c's replies instead of a link: a shard that is
+ * busy or down would keep the other one's WAL from becoming durable. */
+bool batch_cannot_link(const struct client *c, uint64_t shards);
+
+/* Makes the open batch a cross-shard operation in the WALs of `shard` and of c's previous write, so
+ * that no copy has what follows here without what precedes there. Fails like batch_join(). */
+bool batch_link(struct client *c, unsigned shard, uint32_t record_bytes);
+
 /* Publishes the record just written, or stages it if the shard is in the open batch. */
 static inline void batch_submit_quietly(struct shard_link *l)
 {

@@ -164,6 +164,13 @@ void group_add(struct pending *p, uint32_t flags)
 	group.shards |= c->syncing_shards;
 	group.is_logged |=
 		c->syncing_shards != 0 && is_multi_shard(c->syncing_shards | head->shards);
+	if (command_is_logged(&command_table[head->command])) {
+		if (batch_needs_link(c, head->shards)) { /* the group serves as the link */
+			group.shards |= c->write_shards & -c->write_shards;
+			group.is_logged = true;
+		}
+		batch_note_write(c, head->shards);
+	}
 	group.usec += c->request_usec;
 	group.reply_bytes += c->reply_bytes;
 	group.bytes += again_argument_bytes(p);

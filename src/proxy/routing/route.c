@@ -173,11 +173,15 @@ static enum dispatch_result route_member(struct client *c, const struct command 
 
 /* ---- one shard ---- */
 
-/* Orders the draft after c's previous request. False: c must be parked. */
-static inline bool keep_order(struct client *c, const struct draft *d)
+/* Orders the draft after c's previous request, and a write after c's previous one in the WALs too.
+ * False: c must be parked. */
+static inline bool keep_order(struct client *c, const struct command *cmd, const struct draft *d)
 {
-	return !batch_is_needed(c, 1ull << d->shard) ||
-	       (batch_cover_previous(c) && batch_join(c, d->shard, draft_record_bytes(d)));
+	if (batch_is_needed(c, 1ull << d->shard) &&
+	    !(batch_cover_previous(c) && batch_join(c, d->shard, draft_record_bytes(d))))
+		return false;
+	return !batch_needs_link(c, 1ull << d->shard) || !command_is_logged(cmd) ||
+	       batch_link(c, d->shard, draft_record_bytes(d));
 }
 
 /* Sends the draft, for which everything is secured. */
@@ -193,7 +197,10 @@ static inline struct pending *send_single(struct client *c, const struct command
 	if (cmd->flags & CMD_BLOCKING)
 		ret_head->arrival_us = blocked_arrival(c);
 	c->busy_shards |= p->shard_mask;
-	c->written_shards |= command_is_logged(cmd) ? p->shard_mask : 0;
+	if (command_is_logged(cmd)) {
+		c->written_shards |= p->shard_mask;
+		batch_note_write(c, p->shard_mask);
+	}
 	c->last_shards = p->shard_mask;
 	c->is_last_ordered = proxy.shards[d->shard].batch_begin != NULL;
 	ret_head->flags |= is_quiet ? REQUEST_QUIET : 0;
@@ -250,11 +257,13 @@ static enum dispatch_result route_to_one(struct client *c, const struct command 
 	may_spread |= (cmd->traits & TRAIT_RUNS_IN_STEPS) != 0; /* it is sent again too */
 	if (group_wants(c, 1ull << shard, may_spread && !is_confined))
 		return route_member(c, cmd, flags, &d, 1ull << shard);
+	if (command_is_logged(cmd) && batch_cannot_link(c, 1ull << shard))
+		return DISPATCH_WAIT;
 	bool may_wait = blocked_may_wait(cmd, argc, argv);
 	c->waits_for = shard;
 	if (may_wait && blocked_must_queue(shard))
 		return DISPATCH_PARK;
-	if (!keep_order(c, &d) || !draft_secure(c, &d, 1, &t, &c->waits_for))
+	if (!keep_order(c, cmd, &d) || !draft_secure(c, &d, 1, &t, &c->waits_for))
 		return DISPATCH_PARK;
 	struct request_head head;
 	const struct peek *empty = may_wait ? peek_if_quiet(c, cmd, shard, argc, argv) : NULL;
@@ -321,7 +330,8 @@ static bool route_plain(struct client *c, const struct command *cmd, uint32_t ar
 	}
 	const unsigned partition = key_partition(argv[1].ptr, argv[1].len);
 	d.shard = partition_shard(partition, proxy.shard_count);
-	if (shards_refusal(d.shard) || !draft_is_inline(&d) || !keep_order(c, &d) ||
+	if (shards_refusal(d.shard) || !draft_is_inline(&d) ||
+	    batch_cannot_link(c, 1ull << d.shard) || !keep_order(c, cmd, &d) ||
 	    !draft_fits_ring(&d, true))
 		return false;
 	struct request_head head;
@@ -484,6 +494,12 @@ static enum dispatch_result multi_publish(struct client *c, const struct command
 		return route_member(c, cmd, m->flags, &m->draft[0], m->mask);
 	if (!refusal && batch_is_needed(c, m->mask) && !batch_cover_previous(c))
 		return DISPATCH_PARK;
+	if (!refusal && command_is_logged(cmd) && batch_needs_link(c, m->mask)) {
+		if (batch_cannot_link(c, m->mask))
+			return DISPATCH_WAIT;
+		if (!batch_link(c, (unsigned)__builtin_ctzll(m->mask), 0))
+			return DISPATCH_PARK;
+	}
 	batch_publish();
 	bool is_exhausted =
 		bakery_is_exhausted(proxy.pages, proxy.page_count, proxy.horizon_max >> 8);
@@ -506,6 +522,8 @@ static enum dispatch_result multi_publish(struct client *c, const struct command
 	struct request_head head = head_for(c, cmd, m->flags, p);
 	c->busy_shards |= m->mask;
 	c->last_shards = m->mask;
+	if (command_is_logged(cmd))
+		batch_note_write(c, m->mask);
 	c->is_last_ordered = true;
 	if (m->merge != MERGE_NONE)
 		p->merge = m->merge;

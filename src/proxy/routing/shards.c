@@ -17,6 +17,7 @@
 #include "routing/route.h"
 #include "routing/scripts.h"
 #include "routing/shards.h"
+#include "routing/withheld.h"
 
 static unsigned loaded; /* so many shards are known to have no files to read for the node's start */
 static uint64_t unattached; /* shards that may not have seen this proxy's rings yet */
@@ -197,10 +198,11 @@ uint64_t shards_to_read(void)
 
 bool shards_have_replies(void)
 {
-	for (uint64_t left = shards_to_read(); left != 0; left &= left - 1) {
-		struct shard_link *l = &proxy.shards[__builtin_ctzll(left)];
-		if (shards_has_reader(l) && l->held_stamp == 0 &&
-		    reply_reader_tail(&l->reader) != l->reply_position)
+	const uint64_t shards = shards_to_read();
+	withheld_look(shards);
+	for (uint64_t left = shards; left != 0; left &= left - 1) {
+		const struct shard_link *l = &proxy.shards[__builtin_ctzll(left)];
+		if (l->held_stamp == 0 && l->reply_limit != l->reply_position)
 			return true;
 	}
 	return false;

@@ -45,9 +45,6 @@ bool disk_thread_is_busy(const struct disk_thread *t);
 bool saver_log_is_long(const struct worker *w);
 /* Has FLUSHALL request a save while there are save points, with or without a WAL. */
 void saver_follow_flushes(const struct worker *w);
-/* Does any shard's checkpoint wait until the log is final? One that is synced when the kernel likes
- * would keep the others waiting. */
-bool saver_is_awaited(const struct worker *w);
 /* Calls all shards if the setting `save` says so. */
 void saver_call(struct worker *w);
 /* Before the first checkpoint of a new log, between requests: do all shards write one, and has this

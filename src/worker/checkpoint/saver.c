@@ -261,9 +261,11 @@ static bool finish_writing(struct saver *s)
 		return result == COPIER_WORKED;
 	} else if (s->file == 0) {
 		fail(s, -EAGAIN, "no WAL file is open");
+	} else if (!log_begin_section(s->w) && log_words_refusal(&s->w->page->log) == 0) {
+		return false; /* recovery learns the checkpoint's point from that section */
 	} else {
 		close_file(s);
-		store(&words(s)->waits_for, s->cut);
+		store(&words(s)->waits_for, load(&s->w->page->log.end));
 		log_hurry(s->w);
 		s->state = SAVER_WAITS;
 	}
@@ -278,7 +280,7 @@ static bool wait_for_log(struct saver *s)
 		fail(s, -(int)error, "the WAL cannot be written");
 		return true;
 	}
-	if (!wal_is_final(&s->w->page->log, s->cut))
+	if (!wal_is_final(&s->w->page->log, load(&words(s)->waits_for)))
 		return false;
 	ask(s, LOG_CHECKPOINT_KEEP, s->file);
 	s->state = SAVER_NAMES;
@@ -466,8 +468,6 @@ void saver_tick(struct worker *w)
 		return;
 	if (base(s) != LOG_BASE_COUNTS)
 		watch_beginning(s);
-	if (saver_is_awaited(w))
-		log_hurry(w);
 	if (s->state != SAVER_RESTS)
 		return;
 	bool may_be_copied = s->kept_ms != 0 && clock_mono_ms() - s->kept_ms >= KEPT_MS;
@@ -485,6 +485,5 @@ void saver_tick(struct worker *w)
 bool saver_needs_tick(const struct worker *w)
 {
 	const struct saver *s = w->saver;
-	return s && (s->state != SAVER_RESTS || s->has_covered || base(s) != LOG_BASE_COUNTS ||
-		     saver_is_awaited(w));
+	return s && (s->state != SAVER_RESTS || s->has_covered || base(s) != LOG_BASE_COUNTS);
 }

@@ -34,15 +34,6 @@ bool saver_log_is_long(const struct worker *w)
 	       since / (uint64_t)set->auto_aof_rewrite_percentage >= c->bytes / 100;
 }
 
-bool saver_is_awaited(const struct worker *w)
-{
-	for (unsigned i = 0; i < w->shards; i++) {
-		if (load(&worker_page_of(w, i)->checkpoint.waits_for) != 0)
-			return true;
-	}
-	return false;
-}
-
 bool saver_may_begin_log(struct worker *w)
 {
 	uint64_t key = 0;

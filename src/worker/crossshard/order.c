@@ -23,6 +23,7 @@
 #include "request/links.h"
 #include "request/publish.h"
 #include "request/serve.h"
+#include "wal/log.h"
 #include "worker.h"
 
 enum { MULTIS_GROW = 64, BELL_EVERY_NS = 300000 };
@@ -195,6 +196,7 @@ enum advance_result order_advance(struct worker *w, uint64_t key)
 			scan(w, l);
 	}
 	serve_look_around(w);
+	log_note_arrival(w);
 	for (;;) {
 		struct link *l = smallest(w);
 		if (!l || l->multis[l->multi_head].key > key)

@@ -66,6 +66,7 @@ static bool prepare(struct worker *w, struct link *l, const struct request_head 
 static void serve_quiet(struct worker *w, struct link *l)
 {
 	const uint64_t tail = request_reader_tail(&l->reader);
+	log_note_arrival(w);
 	while (!l->is_broken && !shardpage_is_in_round(w->page)) {
 		uint64_t position = link_position(w, l)->applied;
 		struct request_head head;
@@ -85,6 +86,7 @@ static void serve_quiet(struct worker *w, struct link *l)
 static void catch_up(struct worker *w, const struct link *next)
 {
 	serve_look_around(w);
+	log_note_arrival(w);
 	for (unsigned i = 0; i < w->links_used; i++) {
 		struct link *l = &w->links[i];
 		if (l != next && l->in_use && l->is_ready &&
@@ -164,12 +166,14 @@ static void ring_bells(struct worker *w)
 	}
 }
 
-static void drop_waiters_of_broken(struct worker *w)
+static void abandon_broken_links(struct worker *w)
 {
 	w->has_broken_links = false;
 	for (unsigned i = 0; i < w->links_used; i++) {
-		if (w->links[i].in_use && w->links[i].is_broken)
-			waiters_remove_link(w, &w->links[i]);
+		if (!w->links[i].in_use || !w->links[i].is_broken)
+			continue;
+		waiters_remove_link(w, &w->links[i]);
+		log_abandon_batch(w, w->links[i].slot);
 	}
 }
 
@@ -194,7 +198,7 @@ bool serve_turn(struct worker *w)
 	if (shardpage_is_in_round(w->page))
 		blocked |= !causal_advance(w, NULL);
 	if (w->has_broken_links)
-		drop_waiters_of_broken(w);
+		abandon_broken_links(w);
 	if (waiters_are_ready(w)) {
 		serve_look_around(w);
 		waiters_serve_ready(w);

@@ -28,6 +28,7 @@
 #include "request/publish.h"
 #include "request/script.h"
 #include "request/steps.h"
+#include "wal/log.h"
 #include "worker.h"
 
 /* Between two looks at what may end a script from outside; and what it gets to end by itself when
@@ -158,9 +159,12 @@ static bool look(void *arg)
 		w->group.has_failed = true;
 		return true;
 	}
-	if (spent >= SCRIPT_LONG_MS * 1000000ull)
+	if (spent >= SCRIPT_LONG_MS * 1000000ull) {
+		if (w->page->script.long_shards == 0)
+			log_expect_delay(w);
 		atomic_store_explicit(&w->page->script.long_shards, w->script.shards,
 				      memory_order_relaxed);
+	}
 	if (!w->script.is_slow && spent >= limit)
 		tell(w);
 	if (now - w->script.looked_ns >= OUTSIDE_EVERY_NS) {

@@ -196,6 +196,8 @@ static void skip(struct worker *w, struct link *l, const struct request_head *he
 	tx_begin(&w->shard);
 	tx_touch_quiet(&w->shard, pos, sizeof(*pos));
 	settle(w, pos, head, position);
+	if (request_is_marker(head) && !(l->is_dead && bakery_is_void(head->order, l->void_from)))
+		log_note_marker(w, head);
 	tx_commit(&w->shard);
 	if (head->flags & REQUEST_FENCED)
 		fence_leave(w, head->order);

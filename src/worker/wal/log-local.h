@@ -48,6 +48,12 @@ struct worker_log {
 	uint64_t busy_ms;          /* of the last tick after heavy writing */
 	uint64_t room_tx, room_ms; /* the transaction that waits for room, and since when */
 	struct wal_patience patience;
+	bool has_sections;   /* wal.sectioner is initialized */
+	uint64_t settled_ns; /* worker.last_ns when a turn has last settled the log */
+	uint64_t turn_end;   /* LSN at the last turn */
+	uint64_t hurried_ms; /* of the last sync for another shard's sake */
+	uint64_t told_key;   /* the last part that the proxies were woken for */
+	uint64_t last_file;  /* the file that was written at the last sync */
 	bool is_next_asked;
 	uint64_t next_failed_ms; /* when there was none to be had; 0: the last time there was */
 	uint64_t damaged, damaged_at; /* number of the newest damaged checkpoint, and the offset */

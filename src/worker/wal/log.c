@@ -46,7 +46,10 @@ enum {
 	RESTART_MS = 500, /* for a sync, while clients wait for a restart */
 	ROOM_MS = 10000,  /* for room in the buffer */
 	NAP_NS = 250000,
-	WATCH_MS = 10, /* between two looks for other shards' disk errors */
+	WATCH_MS = 10,        /* between two looks for other shards' disk errors */
+	SETTLE_NS = 10000000, /* between two looks at their progress, while no reply waits for it */
+	HURRY_MS = 100,       /* between two syncs for their sake */
+	LATE_PART_MS = 2000,  /* appendfsync no: an escrow may then need all shards' logs */
 	RELEASE_BYTES = 256 << 10,
 	/* Below this rate, page faults cost so little that the buffer does not stay resident. */
 	BUSY_BYTES_PER_S = 1 << 20,
@@ -368,11 +371,21 @@ static void forget_log(struct shardpage *page)
 	atomic_store_explicit(&c->answered, c->wanted, memory_order_release);
 }
 
+/* Not before a predecessor's open transaction is over. */
+static struct wal_sectioner *sectioner(struct worker_log *log)
+{
+	if (!log->has_sections)
+		wal_sectioner_init(&log->wal.sectioner, words(log->w), &log->peers);
+	log->has_sections = true;
+	return &log->wal.sectioner;
+}
+
 void log_attach(struct worker *w)
 {
 	if (!w->log) {
 		forget_log(w->page);
 	} else if (!w->shard.journal.wal) {
+		(void)sectioner(w->log);
 		wal_attach(&w->log->wal, &w->shard, wait_for_writer);
 		mirror_file_attach(w->log);
 	}
@@ -382,9 +395,90 @@ void log_attach(struct worker *w)
 uint64_t log_settle(struct worker_log *log)
 {
 	struct worker *w = log->w;
+	uint64_t escrow_key = 0;
+	for (unsigned s = 0; s < w->shards; s++)
+		escrow_key = MAX(escrow_key, load(&w->clock->escrow.kept[s]));
 	wal_keep(words(w), load(&w->clock->escrow.kept[w->index]));
-	return wal_settle(w->page, &log->peers);
+	return wal_settle(w->page, &log->peers, wal_needs_met(sectioner(log), escrow_key));
 }
+
+/* ---- syncs that other shards wait for ---- */
+
+static bool is_unsynced(const struct worker *w)
+{
+	return load(&words(w)->synced) != load(&words(w)->committed);
+}
+
+static bool is_any_urgent(const struct worker *w)
+{
+	for (unsigned s = 0; s < w->shards; s++) {
+		const struct log_words *l = s == w->index ? words(w) : &w->peers[s].page->log;
+		const uint64_t urgent = load(&l->urgent);
+		if (urgent != 0 && urgent > load(&l->stable))
+			return true;
+	}
+	return false;
+}
+
+static void sync_now(struct worker_log *log)
+{
+	atomic_store_explicit(&log->must_sync, true, memory_order_release);
+	kick(log);
+}
+
+static void sync_if_urgent(struct worker_log *log)
+{
+	if (log->fsync == FSYNC_ALWAYS || !is_any_urgent(log->w) || !is_unsynced(log->w) ||
+	    clock_mono_ms() - log->hurried_ms < HURRY_MS)
+		return;
+	log->hurried_ms = clock_mono_ms();
+	sync_now(log);
+}
+
+static void urge_others(struct worker *w, uint64_t lsn)
+{
+	if (lsn <= load(&words(w)->urgent) || lsn <= load(&words(w)->stable))
+		return;
+	wal_seal_needs(sectioner(w->log));
+	atomic_store_explicit(&words(w)->urgent, lsn, memory_order_release);
+	if (w->log->fsync != FSYNC_ALWAYS)
+		fence_ring(w, UINT64_MAX);
+}
+
+/* Under appendfsync no, the others may not sync for a long time. But the archive waits for a file
+ * that is full, an escrow for all that was acknowledged before its operations, and an idle worker
+ * would have to keep looking. */
+static void urge_if_overdue(struct worker_log *log)
+{
+	const struct log_words *l = words(log->w);
+	const bool has_late_part = l->part_head != l->part_tail &&
+				   clock_mono_ms() - log->patience.since_ms >= LATE_PART_MS;
+	const bool is_idle = load(&l->synced) == load(&l->end) && l->part_head == l->part_tail;
+	if (log->fsync == FSYNC_NO &&
+	    (has_late_part || is_idle || load(&l->file) != log->last_file))
+		urge_others(log->w, load(&l->synced));
+	log->last_file = load(&l->file);
+}
+
+void log_expect_delay(struct worker *w)
+{
+	if (w->log && w->log->fsync == FSYNC_NO && w->shards > 1)
+		sync_now(w->log);
+}
+
+/* Returns the shards that have synced more than is final. */
+static uint64_t find_waiting(const struct worker *w)
+{
+	uint64_t waiting = 0;
+	for (unsigned s = 0; s < w->shards; s++) {
+		const struct log_words *l = s != w->index ? &w->peers[s].page->log : NULL;
+		if (l && load(&l->stable) < load(&l->synced))
+			waiting |= 1ull << s;
+	}
+	return waiting;
+}
+
+/* ---- the buffer's memory ---- */
 
 /* Not by the writer: until `written` has passed the frame, a successor may need it. */
 static void free_long_frame(struct worker_log *log)
@@ -436,15 +530,22 @@ void log_tick(struct worker *w)
 	if ((end - log->tick_end) * (uint64_t)w->settings.hz >= BUSY_BYTES_PER_S)
 		log->busy_ms = now_ms;
 	log->tick_end = end;
+	wal_seal_needs(sectioner(log));
 	if (now_ms - log->busy_ms >= CALM_MS)
 		release_buffer(log, TICK_RELEASE_BYTES);
 	mirror_file_tick(log, now_ms, now_ms - log->busy_ms >= CALM_MS);
 }
 
+static bool waits_for_others(const struct worker *w)
+{
+	const struct log_words *l = words(w);
+	return l->part_head != l->part_tail || load(&l->stable) < load(&l->synced);
+}
+
 bool log_needs_tick(const struct worker *w)
 {
-	return w->log &&
-	       (words(w)->part_head != words(w)->part_tail || has_pages_to_release(w->log));
+	return w->log && (waits_for_others(w) || has_pages_to_release(w->log) ||
+			  (is_unsynced(w) && is_any_urgent(w)));
 }
 
 static bool wants_next(const struct worker_log *log)
@@ -485,7 +586,60 @@ static void watch_others(struct worker_log *log)
 	if (now_ms - log->watched_ms < WATCH_MS && words(log->w)->others_error == 0)
 		return;
 	log->watched_ms = now_ms;
-	wal_note_others_error(words(log->w), &log->peers, &log->patience, now_ms);
+	wal_note_others_error(words(log->w), &log->peers, &log->patience, log->fsync != FSYNC_NO,
+			      now_ms);
+}
+
+/* While writes come in and no reply waits for the result, most turns leave this to a later one or
+ * to the tick. */
+static bool is_settling_due(struct worker_log *log)
+{
+	const struct worker *w = log->w;
+	const uint64_t end = load(&words(w)->end);
+	const bool is_writing = end != log->turn_end;
+	log->turn_end = end;
+	if (load(&words(w)->synced) != log->last_synced || words(w)->others_error != 0)
+		return true;
+	return waits_for_others(w) && (log->fsync == FSYNC_ALWAYS || !is_writing ||
+				       w->last_ns - log->settled_ns >= SETTLE_NS);
+}
+
+static void settle_and_tell(struct worker_log *log)
+{
+	struct worker *w = log->w;
+	const uint64_t synced = load(&words(w)->synced);
+	const bool has_synced = synced != log->last_synced;
+	log->last_synced = synced;
+	log->settled_ns = w->last_ns;
+	uint64_t tell = log_settle(log);
+	/* Each operation is final when the others have heard of the one before it. Where shards
+	 * work, they hear of it soon; where all is quiet, they sleep. */
+	const bool is_quiet = synced == load(&words(w)->end);
+	if (log->fsync != FSYNC_ALWAYS && (has_synced || (is_quiet && tell != 0)))
+		tell = (is_quiet ? tell : 0) | find_waiting(w);
+	else if (log->fsync != FSYNC_ALWAYS)
+		tell = 0;
+	if (tell != 0)
+		fence_ring(w, tell);
+	if (counts(log) && words(w)->is_complete) {
+		watch_others(log);
+		urge_if_overdue(log);
+	}
+}
+
+/* The fence pairs with the one before a proxy's sleep (proxy/routing/withheld.c). */
+static void wake_withholding(struct worker_log *log)
+{
+	struct worker *w = log->w;
+	if (log->told_key == load(&words(w)->committed_key))
+		return;
+	log->told_key = load(&words(w)->committed_key);
+	atomic_thread_fence(memory_order_seq_cst);
+	for (unsigned slot = 0; slot < w->proxy_count; slot++) {
+		if ((w->live_proxies >> slot & 1) &&
+		    atomic_load(&w->proxypages[slot]->awaits_parts))
+			doorbell_ring(&w->proxy_bells[slot]);
+	}
 }
 
 void log_turn(struct worker *w)
@@ -494,6 +648,7 @@ void log_turn(struct worker *w)
 	if (!log || log->order == WRITER_WAITS)
 		return;
 	hand_over(log);
+	wake_withholding(log);
 	end_group(log);
 	free_long_frame(log);
 	log->wal.unwritten_max = UINT64_MAX;
@@ -505,19 +660,9 @@ void log_turn(struct worker *w)
 				w->usage.room_bytes / w->shards / 2;
 		claim_note_growth(w);
 	}
-	uint64_t synced = load(&words(w)->synced);
-	if (synced != log->last_synced || words(w)->part_head != words(w)->part_tail ||
-	    words(w)->others_error != 0) {
-		log->last_synced = synced;
-		uint64_t tell = log_settle(log);
-		/* Each operation is final when the others have heard of the one before it. Where
-		 * shards work, they hear of it soon; where all is quiet, they sleep. */
-		bool is_quiet = synced == load(&words(w)->end);
-		if (tell != 0 && (log->fsync == FSYNC_ALWAYS || is_quiet))
-			fence_ring(w, tell);
-		if (counts(log) && words(w)->is_complete)
-			watch_others(log);
-	}
+	if (is_settling_due(log))
+		settle_and_tell(log);
+	sync_if_urgent(log);
 	log_report(log);
 	if (wants_next(log))
 		log_ask_next(log);
@@ -526,10 +671,11 @@ void log_turn(struct worker *w)
 
 void log_hurry(struct worker *w)
 {
-	if (w->log->order != WRITER_WAITS)
+	if (w->log->order != WRITER_WAITS) {
 		hand_over(w->log);
-	atomic_store_explicit(&w->log->must_sync, true, memory_order_release);
-	kick(w->log);
+		urge_others(w, load(&words(w)->committed));
+	}
+	sync_now(w->log);
 }
 
 void log_leave_file(struct worker *w)
@@ -560,15 +706,57 @@ void log_make_room_for_part(struct worker *w)
 		log_await(w->log, has_room_for_part);
 }
 
+static void note_operation(struct worker *w, uint64_t sequence, uint64_t shards)
+{
+	const uint64_t all = UINT64_MAX >> (BH_SHARDS_MAX - w->shards);
+	w->shard.journal.key = sequence;
+	w->shard.journal.shards = (shards & all) | 1ull << w->index;
+}
+
 void log_note_part(struct worker *w, const struct request_head *head)
 {
-	uint64_t all = w->shards == BH_SHARDS_MAX ? UINT64_MAX : (1ull << w->shards) - 1;
-	struct journal *j = &w->shard.journal;
-	if (!w->log || head->kind != REQUEST_MULTI || head->command >= COMMAND__COUNT ||
-	    !command_is_logged(&command_table[head->command]))
+	if (w->log && head->kind == REQUEST_MULTI && head->command < COMMAND__COUNT &&
+	    command_is_logged(&command_table[head->command]))
+		note_operation(w, head->order, head->shards);
+}
+
+void log_note_marker(struct worker *w, const struct request_head *marker)
+{
+	if (!w->log || marker->shards == 0 ||
+	    words(w)->key_base + marker->order <= words(w)->last_key)
 		return;
-	j->key = head->order;
-	j->shards = (head->shards & all) | 1ull << w->index;
+	note_operation(w, marker->order, marker->shards);
+	w->log->wal.sectioner.begins_batch = marker->kind == REQUEST_BATCH_BEGIN;
+}
+
+void log_abandon_batch(struct worker *w, unsigned slot)
+{
+	const struct log_words *l = words(w);
+	if (!w->log || !wal_is_in_batch(l) || ((l->part_key - l->key_base) & 255) != slot)
+		return;
+	tx_begin(&w->shard);
+	note_operation(w, l->part_key - l->key_base, l->part_shards);
+	tx_commit(&w->shard);
+}
+
+/* ---- sections ---- */
+
+void log_note_arrival(struct worker *w)
+{
+	if (w->log)
+		wal_note_arrival(&w->log->wal.sectioner);
+}
+
+bool log_begin_section(struct worker *w)
+{
+	if (w->shards == 1)
+		return true;
+	if (!wal_has_room(words(w), sizeof(struct wal_frame) + WAL_OPENING_MAX))
+		return false;
+	tx_begin(&w->shard);
+	wal_force_section(&w->log->wal.sectioner);
+	tx_commit(&w->shard);
+	return true;
 }
 
 /* ---- replies ---- */
@@ -602,6 +790,7 @@ static bool shows_kept(struct worker_log *log, struct link *l, uint64_t *applied
 {
 	const uint64_t end = load(&words(log->w)->end);
 	const uint64_t limit = counts(log) ? mirror_file_reply_limit(log) : UINT64_MAX;
+	wal_release(words(log->w), limit);
 	if (end <= limit) {
 		l->held_count = 0;
 		return true;

@@ -34,6 +34,17 @@ void log_note_client(struct worker *w, uint64_t client_id);
 void log_make_room_for_part(struct worker *w);
 /* The open transaction is the shard's part in this one: its frame says so, even if it is empty. */
 void log_note_part(struct worker *w, const struct request_head *head);
+/* In the transaction that passes a batch's marker: logs that, if the batch orders writes here. */
+void log_note_marker(struct worker *w, const struct request_head *marker);
+/* Between transactions: the batch that the proxy of this slot has begun, if any, will not end. */
+void log_abandon_batch(struct worker *w, unsigned slot);
+/* Call after reading a ring's tail, and before running the requests that it shows. */
+void log_note_arrival(struct worker *w);
+/* Between transactions: logs an empty frame that begins a section (log/section.h). Returns false if
+ * the buffer has no room now. */
+bool log_begin_section(struct worker *w);
+/* Called when a script has become long: the other shards may soon need this log on the disk. */
+void log_expect_delay(struct worker *w);
 /* With a WAL: returns true if the disk refuses, but the command reads only durable keys. Its reply
  * stands if link.exempt_tail covers it. */
 bool log_exempts(const struct worker *w, const struct exec *x);
@@ -45,7 +56,7 @@ bool log_nap(struct worker *w);
 bool log_has_news(struct worker *w);
 /* Everything is on the disk afterwards, unless that refuses for long. */
 void log_stop(struct worker *w);
-/* Has the log synced soon, also where nobody else asks for it. */
+/* Has all shards' logs synced soon, until this one is final up to its present end. */
 void log_hurry(struct worker *w);
 /* Has the log go on in a new file, so that a checkpoint whose cut lies there covers all before. */
 void log_leave_file(struct worker *w);

@@ -4,7 +4,7 @@
  * or in the log buffer, whose rest is written first.
  *
  * When the node starts, the files are all there is. Their ends may differ from shard to shard, so
- * it is first decided together what is kept (log/parts.h); then each shard applies its frames, and
+ * it is first decided together what is kept (log/cut.h); then each shard applies its frames, and
  * begins a new file. When all have what they keep on the disk, they run what they owe
  * (log/escrow.h). Nobody serves before that is there, too: from then on it is final.
  *
@@ -21,7 +21,6 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/log.h"
-#include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/base/spill.h"
 #include "bulkhead/ipc/procfd.h"
@@ -300,7 +299,7 @@ void log_resume(struct worker *w)
 		begin_log(w->log);
 		(void)log_fetch_spare(w->log);
 		log_begin_files(w->log);
-		(void)wal_settle(w->page, &w->log->peers);
+		(void)log_settle(w->log);
 		fence_ring(w, UINT64_MAX); /* they wait until all have begun */
 		return;
 	}
@@ -450,8 +449,8 @@ static uint64_t decide(struct worker_log *log, const struct wal_found *found)
 	while (wal_judge(words(log), found, &log->peers, &limit) == WAL_JUDGE_LATER)
 		pause_for_others(log);
 	if (limit != UINT64_MAX)
-		log_warn("WAL truncated at LSN %" PRIu64 ": a cross-shard transaction was not "
-			 "synced on all of its shards",
+		log_warn("WAL truncated at LSN %" PRIu64 ": the writes from there on follow "
+			 "some that another shard had not synced",
 			 limit);
 	return limit;
 }
@@ -465,15 +464,20 @@ static void reach_stage(struct worker_log *log, enum wal_stage stage)
 
 /* A log that gets an operation looks as if it had all before it. So what others have of those has
  * to be cut off for good first: the power may fail again. */
-static void complete(struct worker_log *log, const struct escrow *escrow)
+static void complete(struct worker_log *log, const struct escrow *escrow,
+		     const struct wal_found *found)
 {
 	struct log_words *l = words(log);
 	if (l->key_base <= escrow->head.key) /* after damage: no key is used twice */
 		l->key_base = escrow->head.key + 1;
 	reach_stage(log, WAL_STAGE_CUT);
+	const bool has_void_needs = wal_has_void_needs(found, l->end, &log->peers);
 	log_attach(log->w);
 	replication_start(log->w);
 	log_redo(log, escrow);
+	while (has_void_needs && !log_begin_section(log->w))
+		log_await(log, log_is_synced);
+	log_turn(log->w);
 	reach_stage(log, WAL_STAGE_REDONE);
 	wal_keep(l, l->last_key);
 	l->is_complete = 1;
@@ -512,9 +516,9 @@ static void load_node(struct worker_log *log)
 	go_on_behind(log, &index, &end);
 	(void)log_fetch_spare(log); /* the writer does not append to a recovered file */
 	log_begin_files(log);
-	complete(log, &escrow);
+	complete(log, &escrow, &found);
 	buf_free(&escrow.parts);
-	mem_free(found.part);
+	wal_found_fini(&found);
 	wal_index_fini(&index);
 }
 

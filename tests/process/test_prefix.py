@@ -1,0 +1,181 @@
+"""Every copy is a prefix: with a write it has those that came earlier on its connection, and those that had been
+acknowledged when it arrived (ADR 240)."""
+import contextlib
+import itertools
+import shutil
+import subprocess
+import threading
+import time
+
+import pytest
+import redis
+from harness import TOP, await_event, long_or_short, resp, seeded
+from power import Disk
+from support.archives import archived, await_archived, now_ms, restore
+from support.processes import kill_everything, stopped
+from support.programs import run
+from support.wal import logged, newest_with_frames
+
+SHARDS = 4
+STYLES = ["one connection", "two connections", "pipeline", "pipeline of transactions"]
+
+
+class Steps(threading.Thread):
+    """Sets step:0, step:1 … until it is stopped or its connection breaks."""
+
+    def __init__(self, node, style, first=0):
+        super().__init__()
+        self.clients = itertools.cycle([node.client() for _ in range(2 if style == "two connections" else 1)])
+        self.style, self.answered, self.is_stopped = style, first, False
+        self.start()
+
+    def command(self, i):
+        key = f"step:{i}"
+        forms = [("SET", key, 1), ("MSET", key, 1, f"other:{i}", 1), ("SET", key, 1), ("MSETNX", key, 1, f"other:{i}", 1),
+                 ("EVAL", "return redis.call('set', KEYS[1], 1)", 1, key)]
+        return forms[i % len(forms) if "transactions" in self.style else 0]
+
+    def run(self):
+        length = 12 if "pipeline" in self.style else 1
+        with contextlib.suppress(redis.ConnectionError):
+            while not self.is_stopped:
+                pipe = next(self.clients).pipeline(transaction=False)
+                for i in range(self.answered, self.answered + length):
+                    pipe.execute_command(*self.command(i)).get(f"read:{i}")
+                pipe.execute()
+                self.answered += length
+                time.sleep(0.002 * length + 0.008)
+
+    def await_more(self, count):
+        goal = self.answered + count
+        await_event("more steps are answered", lambda: self.answered >= goal)
+
+    def stop(self):
+        self.is_stopped = True
+        self.join()
+
+
+def count_steps(node, sent):
+    """Returns the length of the prefix that the node has."""
+    kept = [value is not None for value in node.client().mget(f"step:{i}" for i in range(sent + 12))]
+    assert kept == sorted(kept, reverse=True), f"step {kept.index(False)} is missing, but a later one is there"
+    return kept.count(True)
+
+
+@pytest.mark.parametrize("style", STYLES)
+def test_a_power_failure_leaves_a_prefix(make_cluster, tmp_path, style):
+    rng = seeded()
+    disk = Disk(tmp_path / "node0", rng, keeps=0.9)
+    node = make_cluster(shards=SHARDS, proxies=2, environment=disk.environment, **logged())
+    kept = 0
+    for _ in range(long_or_short(30, 2)):
+        steps = Steps(node, style, kept)
+        steps.await_more(10)
+        confirmed = steps.answered
+        assert node.client().execute_command("WAITAOF", 1, 0, 0) == [1, 0]
+        steps.await_more(rng.randrange(40, 120))
+        kill_everything(node)
+        steps.join()
+        disk.fail()
+        node.start_again()
+        kept = count_steps(node, steps.answered)
+        assert kept >= confirmed
+
+
+def test_an_export_of_a_stopped_server_is_a_prefix(make_cluster, tmp_path):
+    disk = Disk(tmp_path / "node0", seeded(), keeps=0)
+    node = make_cluster(shards=SHARDS, environment=disk.environment, **logged("no"))
+    (first,), (second,), (third,) = (node.keys_on(shard, 1) for shard in range(3))
+    client = node.client()
+    client.set(first, 1)
+    client.execute_command("CHECKPOINT")
+    client.set(second, 1)
+    client.set(third, 1)
+    await_event("the last write is in its file", lambda: third.encode() in newest_with_frames(node, 2).read_bytes())
+    kill_everything(node)
+    last = newest_with_frames(node, 2)
+    contents = last.read_bytes()
+    disk.fail()
+    last.write_bytes(contents)
+    (tmp_path / "node1").mkdir()
+    run("bulkheadctl", "--dir", node.directory, "export", tmp_path / "node1/dump.rdb")
+    assert make_cluster().client().keys() == [first]
+    node.start_again()
+    assert node.client().keys() == [first]
+
+
+@pytest.mark.parametrize("style", ["two connections", "pipeline"])
+def test_an_archive_restores_a_prefix(make_cluster, archive, place, tmp_path, style):
+    node = make_cluster(shards=SHARDS, **archived(place))
+    await_archived(node)
+    steps = Steps(node, style)
+    await_archived(node)
+    answered, moment = steps.answered, now_ms()
+    await_archived(node)
+    manifest = (place / "manifest").read_bytes()
+    steps.stop()
+    await_archived(node)
+    assert count_steps(archive.start_from(place, shards=SHARDS), steps.answered) == steps.answered
+    assert count_steps(archive.start_from(place, "--to-time", str(moment), shards=SHARDS), steps.answered) >= answered
+    shutil.copytree(place, tmp_path / "earlier")
+    (tmp_path / "earlier/manifest").write_bytes(manifest)
+    assert count_steps(archive.start_from(tmp_path / "earlier", shards=SHARDS), steps.answered) >= answered
+
+
+def test_a_reply_waits_briefly_for_the_rest_of_its_batch(make_cluster):
+    """A kill of all processes would undo that write until the other shard has run its part (ADR 241)."""
+    node = make_cluster(shards=2, **logged())
+    (here,), (there,) = node.keys_on(0, 1), node.keys_on(1, 1)
+    connection = node.connect()
+    for _ in range(2):  # a shard is ignored only until it has caught up
+        with stopped(node, "worker", 1):
+            begun = time.monotonic()
+            connection.sendall(resp("SET", here, 1) + resp("SET", there, 1))
+            assert connection.recv(5) == b"+OK\r\n" and time.monotonic() - begun >= 0.045
+        assert connection.recv(5) == b"+OK\r\n"
+
+
+def test_a_shard_that_stands_still_holds_back_no_other(make_cluster, tmp_path):
+    """Only the pipeline that was under way loses its order, and its first write was never acknowledged."""
+    disk = Disk(tmp_path / "node0", seeded(), keeps=0)
+    node = make_cluster(shards=2, environment=disk.environment, **logged())
+    (there,), (piped, later) = node.keys_on(1, 1), node.keys_on(0, 2)
+    client = node.client()
+    with stopped(node, "worker", 1):
+        node.connect().sendall(resp("SET", there, 1) + resp("SET", piped, 1))
+        await_event("the pipeline's second write has run", lambda: client.exists(piped))
+        assert client.set(later, 1)
+        assert client.execute_command("WAITAOF", 1, 0, 0) == [1, 0]
+        kill_everything(node)
+    disk.fail()
+    node.start_again()
+    assert node.client().mget(there, piped, later) == [None, "1", "1"]
+
+
+def test_a_lost_shard_truncates_no_other(make_cluster):
+    node = make_cluster(shards=2, recover="truncate", **logged())
+    node.expect_errors("its data is LOST")
+    here, there = node.keys_on(0, 5), node.keys_on(1, 5)
+    client = node.client()
+    for key in itertools.chain(*zip(there, here)):
+        client.set(key, 1)
+    await_event("the last write is in its file", lambda: here[-1].encode() in newest_with_frames(node, 0).read_bytes())
+    kill_everything(node)
+    for path in (node.directory / "wal/shard-1").iterdir():
+        path.unlink()
+    for _ in range(2):
+        node.start_again()
+        assert sorted(node.client().keys()) == sorted(here)
+        kill_everything(node)
+    node.start_again()
+
+
+@pytest.mark.parametrize("source", ["wal", "archive"])
+def test_stored_sections_open(make_cluster, tmp_path, source):
+    """See tests/fixtures/v5/README.md."""
+    subprocess.run(["tar", "--no-same-owner", "-xzf", TOP / "tests/fixtures/v5/sections.tar.gz", "-C", tmp_path], check=True)
+    if source == "wal":
+        shutil.copytree(tmp_path / "wal", tmp_path / "node0/wal")
+    else:
+        restore(tmp_path / "archive", tmp_path / "node0")
+    assert count_steps(make_cluster(shards=SHARDS, **logged()), 100) == 60
