@@ -926,6 +926,7 @@ EXTRA_DIST += \
 	tests/process/test_upgrade.py \
 	tests/process/test_virtual_clock.py \
 	tests/process/test_wait_history.py \
+	tests/process/test_slow_reads.py \
 	tests/process/test_wakeups.py \
 	tests/process/tx_kill.c \
 	tests/process/virtual_clock.py \

@@ -162,6 +162,7 @@ void publish_barrier(struct gossip *g);
 struct mesh_commit published_commit(const struct gossip *g);
 void publish_commit(struct gossip *g);
 void publish_lease(struct gossip *g);
+void publish_needs_workers(struct gossip *g);
 void publish_status(struct gossip *g);
 
 #endif

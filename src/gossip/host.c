@@ -83,6 +83,7 @@ void host_report(struct gossip *g)
 				  .stop_by_us = g->clock->shutdown.until_ms * 1000,
 				  .drained_version = g->routes_version };
 	host.is_restarting = g->is_stopping && !host.is_stopping;
+	host.wants_to_stop = g->clock->shutdown.is_waiting;
 	host.has_no_proxy = true;
 	host.users_changed_us = g->clock->users_changed_us;
 	host.recovery_bytes = (uint64_t)MAX(node_memory_room(&g->clock->memory,

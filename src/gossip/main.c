@@ -181,6 +181,7 @@ static uint64_t step(struct gossip *g)
 		publish_acks(g);
 	publish_catch_up(g);
 	publish_barrier(g);
+	publish_needs_workers(g);
 	if (g->now.mono_us >= g->status_due_us) {
 		/* It needs no timer: the mesh's ticks are aligned in the same way. */
 		const uint64_t period_us = GOSSIP_STATUS_PERIOD_MS * 1000;

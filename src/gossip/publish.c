@@ -1,6 +1,7 @@
 /* The writer of the gossip page (mesh/page.h). */
 #include "bulkhead/ipc/doorbell.h"
 #include "bulkhead/mesh/barrier.h"
+#include "bulkhead/mesh/busy.h"
 #include "bulkhead/mesh/clock_check.h"
 #include "bulkhead/mesh/own_writes.h"
 #include "bulkhead/mesh/torn.h"
@@ -188,6 +189,11 @@ void publish_commit(struct gossip *g)
 		update(&words->position[i], commit->position[i]);
 	update(&words->progress_us, commit->progress_us);
 	update(&words->is_recovery_saved, commit->is_recovery_saved);
+}
+
+void publish_needs_workers(struct gossip *g)
+{
+	update(&g->page->needs_workers, mesh_needs_workers(g->mesh));
 }
 
 /* The proxies may be holding writes for it. */

@@ -56,17 +56,32 @@ static bool takes_writes(const struct mesh *m, unsigned p)
 	return l != NULL && partset_has(&l->primary.stance.writing, p);
 }
 
+/* A peer whose shard is stalled may only be running a script, which the request cancels. */
+static bool may_become_ready(const struct mesh *m, unsigned p, unsigned node_id)
+{
+	const struct peer_link *l = link_of_node(m, node_id);
+	if (node_id == m->self.node_id)
+		return partset_has(&m->primary.stance.ready, p) ||
+		       (!partset_is_empty(&m->primary.busy) &&
+			partset_has(&m->ownership.serves, p));
+	if (!quorum_is_informed_by(m, l))
+		return false;
+	bool is_stalled = false;
+	for (unsigned i = 0; i < l->stream->remote.shards; i++)
+		is_stalled |= l->report.shard[i].is_stalled;
+	return partset_has(&l->primary.stance.ready, p) ||
+	       (is_stalled && partset_has(&l->ownership.serves, p));
+}
+
 static bool can_take(const struct mesh *m, unsigned p, const struct handover_request *r)
 {
-	if (r->to == m->self.node_id)
-		return partset_has(&m->primary.stance.ready, p);
 	if (r->to != 0)
-		return election_is_ready(m, p, r->to);
-	bool is_ready = r->from != m->self.node_id && partset_has(&m->primary.stance.ready, p) &&
+		return may_become_ready(m, p, r->to);
+	bool is_ready = r->from != m->self.node_id && may_become_ready(m, p, m->self.node_id) &&
 			!priority_bars(m, p, m->self.node_id);
 	for (unsigned i = 0; i < m->links; i++) {
 		unsigned node_id = m->link[i]->peer->node_id;
-		is_ready |= node_id != r->from && election_is_ready(m, p, node_id) &&
+		is_ready |= node_id != r->from && may_become_ready(m, p, node_id) &&
 			    !priority_bars(m, p, node_id);
 	}
 	return is_ready;
@@ -90,14 +105,13 @@ static bool leads_all_it_holds(const struct mesh *m, unsigned node_id)
 	       led == partset_count(is_self ? &m->ownership.serves : &l->ownership.serves);
 }
 
-/* Takes what no primary within reach can hand over; one that takes no writes may be waiting for a
- * torn node. The quorum is waived until it is back. */
+/* Takes the partitions whose primary is out of reach, or takes no writes and so may be waiting for
+ * a node that is torn or stalled. The quorum is waived until it is back. */
 static void force(struct mesh *m, struct partset *goal)
 {
 	struct primary *pr = &m->primary;
-	const bool is_torn = election_lacks_parts(m);
 	PARTSET_EACH (p, &m->ownership.serves) {
-		if (is_reachable(m, p) && !(is_torn && !takes_writes(m, p)))
+		if (is_reachable(m, p) && takes_writes(m, p))
 			continue;
 		leaders_appoint(m, p, m->self.node_id, REASON_FORCED);
 		partset_add(goal, p);

@@ -43,11 +43,13 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/placement/release.c \
 	src/mesh/placement/routes.c \
 	src/mesh/primary/announce.c \
+	src/mesh/primary/busy.c \
 	src/mesh/primary/crash.c \
 	src/mesh/primary/election.c \
 	src/mesh/primary/handover.c \
 	src/mesh/primary/leaders.c \
 	src/mesh/primary/mode.c \
+	src/mesh/primary/obstacles.c \
 	src/mesh/primary/own_writes.c \
 	src/mesh/primary/primary.c \
 	src/mesh/primary/priority.c \

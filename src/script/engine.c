@@ -43,6 +43,11 @@ void script_follow(const struct shard *sh)
 		engine_close(&function_engine);
 }
 
+bool script_has_only_read(void)
+{
+	return !script_run.is_dirty && !script_run.is_loading;
+}
+
 uint64_t script_eval_bytes(void)
 {
 	return script_engine.bytes;
@@ -287,7 +292,7 @@ static void end(struct script_run *run)
 	const struct exec_host *host = run->x->host;
 	interrupt_end(run->engine->L);
 	const char *refusal = host ? host->script_end(host->arg, run->is_dirty) : NULL;
-	if (refusal != NULL && run->doom == DOOM_NONE) {
+	if (refusal != NULL && (run->doom == DOOM_NONE || run->doom == DOOM_KILLED)) {
 		run->doom = DOOM_ABORTED;
 		snprintf(run->error, sizeof(run->error), "%s", refusal);
 	}

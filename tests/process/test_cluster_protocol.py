@@ -241,7 +241,6 @@ def test_clients_of_a_partition_that_moves_away(make_mesh, tmp_path):
         watching[tag]("WATCH", tag)
         queuing[tag].pipeline([("MULTI",), ("INCR", f"{tag}n")])
 
-    time.sleep(1)  # a node that is joined right after its start gives up all its partitions for a moment
     b.start()
     owners = await_settled(mesh, 1)
     gone = [tag for tag in tags if owners[tag] == [b]]

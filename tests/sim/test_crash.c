@@ -166,12 +166,27 @@ static void crash_before_publishing(void)
 {
 	struct node *old = start(SOLE);
 	struct replica_words *words = &worker_of_tag(old)->h.sh.page->replica;
-	const uint64_t committed = words->committed;
+	const uint64_t committed = words->committed, committed_own = words->committed_own;
 	(void)workload_increment(old, 0);
 	crash(worker_of_tag(old), LARGE, false, 3600 * SECOND);
 	words->committed = committed;
+	words->committed_own = committed_own;
 	ck_assert_uint_lt(write_for(SECOND), 500 * MS);
 	ck_assert_uint_eq(primaries.failovers, 1);
+	finish();
+}
+
+/* The backlog has no room for an acknowledged write, so only the next worker can send it. */
+static void crash_after_a_large_write(void)
+{
+	struct node *old = start(SOLE);
+	workload_value(old, 0, "SET", "@large", 1, old->backlog_bytes);
+	const unsigned write = workload_increment(old, 0);
+	crash(worker_of_tag(old), LARGE, false, 2 * SECOND);
+	sim_run(1900 * MS);
+	ck_assert_ptr_null(writer_of(0));
+	sim_run(2 * SECOND);
+	ck_assert(writer_of(0) != NULL && node_has(writer_of(0), write));
 	finish();
 }
 
@@ -179,6 +194,7 @@ START_TEST(test_crash_with_writes_that_cannot_leave)
 {
 	crash_before_an_fsync();
 	crash_before_publishing();
+	crash_after_a_large_write();
 }
 END_TEST
 

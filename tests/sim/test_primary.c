@@ -7,6 +7,8 @@
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/crdt/term.h"
+#include "bulkhead/mesh/busy.h"
+#include "bulkhead/mesh/own_writes.h"
 #include "bulkhead/store/replicated.h"
 #include "../unit/test_child.h"
 #include "../unit/test_base.h"
@@ -526,10 +528,11 @@ static void hand_over_before_leading(void)
 {
 	start_with_a(3);
 	node_kill_gossip(a, 60 * SECOND);
+	sim_run(400 * MS);
 	EACH_NODE (n)
 		EACH_WORKER (w, n)
-			w->resume_us = sim.now_us + SECOND;
-	sim_run(900 * MS);
+			w->resume_us = sim.now_us + 600 * MS;
+	sim_run(500 * MS);
 	struct node *named = node_status(b)->primary.own.partitions > 0 ? b : c;
 	ck_assert(node_status(named)->primary.own.partitions > 0 && primary_of(0) == NULL);
 	primaries.host[named->index].is_stopping = true;
@@ -591,6 +594,192 @@ static void lose_a_shard(void)
 	ck_assert_ptr_eq(primary_of(0), b);
 	ck_assert_ptr_nonnull(strstr(a->log.data, "a shard is down"));
 	finish(1);
+}
+
+/* ---- slow reads ---- */
+
+static struct worker *worker_of(struct node *n)
+{
+	return node_worker(n, sim.tag[0].partition);
+}
+
+static void begin_slow_read(struct node *n)
+{
+	worker_of(n)->resume_us = sim.now_us + 60 * SECOND;
+}
+
+static bool is_reading(struct node *n)
+{
+	return !worker_is_running(worker_of(n));
+}
+
+/* Runs until another node than 1 leads, and cancels the reads as if they were scripts. Returns the
+ * time that it took. */
+static uint64_t await_successor(void)
+{
+	const uint64_t began_us = sim.now_us;
+	while (primary_of(0) == NULL || primary_of(0) == a) {
+		sim_require(sim.now_us < began_us + 5 * SECOND, "no successor");
+		for (struct node *n = b; n <= c; n++) {
+			if (mesh_needs_workers(n->mesh)) {
+				lower(&worker_of(n)->resume_us, sim.now_us);
+				lower(&n->due_us, sim.now_us);
+			}
+		}
+		sim_run(5 * MS);
+	}
+	sim_require(node_has(primary_of(0), sim.writes - 1), "the new primary is behind");
+	return sim.now_us - began_us;
+}
+
+static void finish_reads(uint64_t failovers)
+{
+	EACH_NODE (n)
+		lower(&worker_of(n)->resume_us, sim.now_us);
+	finish(failovers);
+}
+
+static void start_reading(bool is_on_both)
+{
+	start_with_a(3);
+	(void)write_for(200 * MS, 200 * MS);
+	begin_slow_read(b);
+	if (is_on_both)
+		begin_slow_read(c);
+	sim_run(SECOND);
+	ck_assert(!mesh_needs_workers(b->mesh));
+}
+
+/* Node 2 is preferred. Its read is cancelled only if node 3 cannot serve either. */
+static void fail_over_beside_slow_reads(void)
+{
+	for (unsigned is_on_both = 0; is_on_both < 2; is_on_both++) {
+		start_reading(is_on_both);
+		node_kill_gossip(a, 3 * SECOND);
+		ck_assert_uint_lt(await_successor(), 800 * MS);
+		ck_assert(is_on_both || (primary_of(0) == c && is_reading(b)));
+		sim_run(100 * MS);
+		ck_assert(!mesh_needs_workers(b->mesh) && !mesh_needs_workers(c->mesh));
+		finish_reads(primaries.failovers); /* both may have claimed the term */
+	}
+}
+
+static void hand_over_beside_slow_reads(void)
+{
+	for (unsigned is_stop = 0; is_stop < 2; is_stop++) {
+		start_reading(true);
+		(void)write_for(1500 * MS, 500 * MS);
+		primaries.host[0].is_stopping = is_stop;
+		if (!is_stop)
+			ck_assert_int_eq(membership_command(a, "failover", 0), MESH_PENDING);
+		ck_assert_uint_lt(await_successor(), 600 * MS);
+		primaries.host[0].is_stopping = false;
+		finish_reads(0);
+	}
+}
+
+/* Only node 3 gets the last write, and its worker has yet to apply it. */
+static void lose_the_primary_beside_an_unapplied_write(void)
+{
+	start_with_a(3);
+	begin_slow_read(c);
+	network_cut(a, b);
+	(void)write_for(200 * MS, 200 * MS);
+	node_kill_gossip(a, 8 * SECOND);
+}
+
+static void fetch_a_write_behind_a_slow_read(void)
+{
+	lose_the_primary_beside_an_unapplied_write();
+	(void)await_successor();
+	finish_reads(1);
+}
+
+static void force_past_a_slow_read(void)
+{
+	lose_the_primary_beside_an_unapplied_write();
+	sim_run(4 * SECOND);
+	ck_assert_ptr_null(primary_of(0));
+	ck_assert_ptr_nonnull(strstr(node_status(b)->primary.obstacle, "node 3 has writes"));
+	ck_assert_ptr_nonnull(
+		strstr(node_status(c)->primary.obstacle, "node 2 is the primary, but"));
+	ck_assert_int_eq(membership_command(b, "failover --force", 0), MESH_PENDING);
+	sim_run(200 * MS);
+	ck_assert_ptr_eq(primary_of(0), b);
+	sim_finish();
+}
+
+/* The read begins too late for the others to prefer node 3, and cannot be cancelled. */
+static void replace_a_successor_that_turns_busy(void)
+{
+	start_with_a(3);
+	(void)write_for(200 * MS, 200 * MS);
+	node_kill_gossip(a, 5 * SECOND);
+	sim_run(400 * MS);
+	begin_slow_read(b);
+	sim_run(2500 * MS);
+	ck_assert_ptr_eq(primary_of(0), c);
+	finish_reads(2);
+}
+
+/* The primary has acknowledged a write that has reached no peer, and then its shard stays down. */
+static void wait_for_the_primarys_shard(void)
+{
+	start_with_a(3);
+	isolate(a);
+	(void)write_for(200 * MS, 200 * MS);
+	worker_kill(worker_of(a), 9 * SECOND);
+	node_kill_gossip(b, 100 * MS);
+	node_kill_gossip(c, 100 * MS);
+	sim_run(200 * MS);
+	EACH_NODE (n)
+		a->blocked_until_us[n->index] = n->blocked_until_us[a->index] = 0;
+	sim_run(8 * SECOND);
+	sim_require(primary_of(0) == NULL || primary_of(0) == a ||
+			    node_has(primary_of(0), sim.writes - 1),
+		    "the new primary is behind");
+	sim_heal_and_finish();
+}
+
+/* ---- WAIT ---- */
+
+static bool is_unsettled(const struct node *n)
+{
+	const struct partset unsettled = mesh_unsettled_partitions(n->mesh);
+	return partset_has(&unsettled, sim.tag[0].partition);
+}
+
+static void settle_writes_after_a_handover(void)
+{
+	struct mesh_loss loss;
+	hand_over_to_a_frozen_node(true, 400 * MS);
+	ck_assert(is_unsettled(a));
+	sim_run(120 * MS);
+	ck_assert(!is_unsettled(a) && !mesh_take_loss(a->mesh, &loss));
+	finish(0);
+}
+
+static void find_when_writes_were_lost(void)
+{
+	struct mesh_loss loss;
+	start(3, true, 0);
+	make_primary(a);
+	const uint64_t kept_us = node_mono_us(a);
+	(void)write_for(400 * MS, 400 * MS);
+	isolate(a);
+	const uint64_t lost_us = node_mono_us(a);
+	(void)write_for(SECOND, 100 * MS);
+	sim_run(2 * SECOND);
+	faults_heal();
+	while (!mesh_take_loss(a->mesh, &loss)) {
+		ck_assert_uint_lt(node_mono_us(a), lost_us + 6 * SECOND);
+		sim_run(MS);
+	}
+	ck_assert_uint_eq(loss.partition, sim.tag[0].partition);
+	ck_assert(loss.kept_us > kept_us && loss.kept_us <= lost_us);
+	sim_run(3 * SECOND);
+	ck_assert(!is_unsettled(a) && !mesh_take_loss(a->mesh, &loss));
+	sim_heal_and_finish();
 }
 
 /* ---- no change ---- */
@@ -813,6 +1002,32 @@ static void join_after_running_alone(void)
 	finish(0);
 }
 
+static bool a_accepts(void)
+{
+	return primary_accepts(a, 0);
+}
+
+/* Gossip has not seen the first write of the lone node when the empty one connects. */
+static void join_right_after_a_first_write(void)
+{
+	sim_init(1, 2);
+	primary_enable(true);
+	primaries.quorum = 1;
+	a->listed = b->listed = 0;
+	sim_start();
+	ck_assert(sim_run_until(a_accepts, SECOND));
+	sim_run(10 * MS);
+	(void)workload_increment(a, 0);
+	b->listed = 1;
+	node_configure(b);
+	for (unsigned ms = 0; ms < 500; ms++) {
+		sim_run(MS);
+		ck_assert(a_accepts());
+	}
+	ck_assert_uint_eq(node_status(a)->members, 2);
+	finish(0);
+}
+
 static void (*const cases[])(void) = {
 	hand_over_under_writes,
 	outrun_a_slow_worker,
@@ -856,6 +1071,15 @@ static void (*const cases[])(void) = {
 	hand_over_back_and_forth,
 	resume_beside_a_dead_shard,
 	hand_over_before_leading,
+	fail_over_beside_slow_reads,
+	hand_over_beside_slow_reads,
+	fetch_a_write_behind_a_slow_read,
+	force_past_a_slow_read,
+	replace_a_successor_that_turns_busy,
+	wait_for_the_primarys_shard,
+	settle_writes_after_a_handover,
+	find_when_writes_were_lost,
+	join_right_after_a_first_write,
 };
 
 START_TEST(test_primary_cases)
@@ -946,6 +1170,8 @@ static const struct planted {
 	{ "primary.quorum", "two primaries", cut_off_the_primary },
 	{ "primary.step_down", "two primaries", force_beside_a_primary },
 	{ "primary.catch_up", "the new primary is behind", elect_a_lagging_node },
+	{ "primary.unreported", "the new primary is behind", fetch_a_write_behind_a_slow_read },
+	{ "primary.busy", "the new primary is behind", wait_for_the_primarys_shard },
 	{ "primary.loss", "the new primary is behind", reload_a_shard },
 	{ "primary.relay", "the primary has changed", break_one_link },
 	{ "primary.grace", "the primary has changed", restart_gossip },

@@ -259,7 +259,7 @@ START_TEST(test_unmerged_a_busy_replica_with_confirmed_writes_is_awaited)
 	for (enum setup setup = SOLE; setup <= SPREAD; setup++) {
 		struct node *lagging = lose_the_primary_beside_a_busy_node(setup);
 		ck_assert_ptr_nonnull(
-			strstr(node_status(lagging)->primary.obstacle, "busy or down"));
+			strstr(node_status(lagging)->primary.obstacle, "busy, down or torn"));
 		sim_run(10 * SECOND);
 		ck_assert(has_primary() && node_has(primary_of(0), sim.writes - 1));
 		finish();

@@ -450,10 +450,24 @@ START_TEST(test_whole_a_stuck_replica_leads_only_by_force)
 }
 END_TEST
 
+/* The stuck replica is ahead of that node, and cannot send its writes. */
+static void force_past_the_stuck_replica(struct node *whole)
+{
+	sim_run(8 * SECOND);
+	ck_assert(!has_primary());
+	const char *obstacle = node_status(whole)->primary.obstacle;
+	sim_require(strstr(obstacle, "failover --force") != NULL, "the advice is: %s", obstacle);
+	ck_assert_int_eq(membership_command(whole, "failover --force", 0), MESH_PENDING);
+}
+
 static void find_whole_leader(unsigned nodes, uint64_t down_us, enum loss loss,
 			      bool may_others_lead)
 {
 	get_stuck(nodes, down_us, loss, may_others_lead);
+	if (loss != LOSE_NOTHING)
+		force_past_the_stuck_replica(primary);
+	else if (down_us != SECOND)
+		force_past_the_stuck_replica(&sim.node[3 - primary->index - replica->index]);
 	for (const uint64_t end_us = sim.now_us + 20 * SECOND; !has_primary(); sim_run(MS))
 		sim_require(sim.now_us < end_us, "no successor");
 	sim_require(!has_half(primary_of(0), 0), "the successor has a part");
@@ -490,7 +504,7 @@ START_TEST(test_whole_a_stuck_replica_leads_with_the_rest_from_a_peer)
 END_TEST
 
 /* The third node is slow to agree, so the forced process never leads. */
-START_TEST(test_whole_a_stuck_replica_hands_over_after_a_restart)
+START_TEST(test_whole_a_stuck_replica_is_not_forced_after_a_restart)
 {
 	get_stuck(3, 600 * SECOND, LOSE_NOTHING, false);
 	struct node *third = &sim.node[3 - primary->index - replica->index];
@@ -501,6 +515,7 @@ START_TEST(test_whole_a_stuck_replica_hands_over_after_a_restart)
 	node_kill_gossip(replica, 500 * MS);
 	sim_run(SECOND);
 	set_barred(third, false);
+	force_past_the_stuck_replica(third);
 	for (const uint64_t end_us = sim.now_us + 20 * SECOND; !has_primary(); sim_run(MS))
 		sim_require(sim.now_us < end_us, "no successor");
 	ck_assert(primary_of(0) == third && !has_half(third, 0));
@@ -729,7 +744,7 @@ int main(void)
 		TEST_SLOW(test_whole_a_rollback_leaves_no_write_that_a_peer_seems_to_lack),
 		TEST_SLOW(test_whole_a_rollback_outlasts_failures),
 		TEST_SLOW(test_whole_a_stuck_replica_leads_only_by_force),
-		TEST_SLOW(test_whole_a_stuck_replica_hands_over_after_a_restart),
+		TEST_SLOW(test_whole_a_stuck_replica_is_not_forced_after_a_restart),
 		TEST_SLOW(test_whole_wait_does_not_count_a_stuck_replica),
 		TEST_SLOW(test_whole_a_stuck_replica_leads_with_the_rest_from_a_peer),
 		TEST_SLOW(test_whole_a_node_without_data_does_not_displace_a_stuck_replica),

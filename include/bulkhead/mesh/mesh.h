@@ -172,6 +172,7 @@ enum { MESH_URGENT_ACKS_MS = 1000 };
 /* The rest of the node. */
 struct mesh_host {
 	bool is_stopping;   /* the node is shutting down */
+	bool wants_to_stop; /* a shutdown waits for something, and may still be aborted */
 	bool is_restarting; /* this gossip process is about to be replaced */
 	bool has_no_proxy;
 	bool cannot_search;

@@ -107,6 +107,7 @@ struct gossippage {
 	_Atomic uint64_t term_ms; /* mesh_term_ms(); stored before the routes of that term */
 	_Alignas(64) struct gossip_closed closed;
 	_Alignas(64) struct gossip_losses losses;
+	_Atomic uint64_t needs_workers; /* mesh_needs_workers() */
 };
 _Static_assert(sizeof(struct gossippage) <= GOSSIPPAGE_BYTES, "fits its segment");
 

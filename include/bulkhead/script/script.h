@@ -28,6 +28,9 @@ void script_follow(const struct shard *sh);
  * have left, some 100 microseconds. False: that is not worth while. */
 bool script_idle_step(void);
 
+/* While a script or function runs: returns true unless it has written, or loads a library. */
+bool script_has_only_read(void);
+
 /* What Lua takes now. */
 uint64_t script_eval_bytes(void);
 uint64_t script_function_bytes(void);

@@ -148,10 +148,20 @@ static void announce_changes(struct mesh *m)
 	m->ownership.is_announced = true;
 }
 
+/* The backlog may have a client's first write, which this process has not looked at yet. */
+static bool has_written_nothing(const struct mesh *m)
+{
+	for (const struct worker_channel *c = m->channel; c < m->channel + m->self.shards; c++) {
+		if (c->is_ready && c->scanned < load_acquire(&c->page->replica.committed_own))
+			return false;
+	}
+	return partset_is_empty(&m->written);
+}
+
 void ownership_open(struct mesh *m, struct peer_link *l)
 {
 	/* An empty node served everything while it was alone; the peer must not be told so. */
-	if (partset_is_empty(&m->written) && m->consensus == NULL) {
+	if (has_written_nothing(m) && m->consensus == NULL) {
 		PARTSET_EACH (p, &m->ownership.serves)
 			ownership_set(m, p, COPY_INCOMING);
 	}
@@ -333,7 +343,7 @@ static enum copy_state after_serving(struct mesh *m, unsigned p, const struct si
 {
 	if (is_replaced(m, p))
 		return COPY_RETIRING;
-	if (partset_is_empty(&m->written))
+	if (has_written_nothing(m))
 		return s->is_alone ? COPY_SERVING : COPY_INCOMING;
 	if (!partset_has(&m->written, p))
 		claim(m, p);

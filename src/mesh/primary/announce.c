@@ -20,14 +20,18 @@ enum { IS_BARRED = 16, IS_HIDDEN = 32, HAS_PRIORITY = 64, IS_RESHARDING = 128 };
 enum { IS_AUTHOR = 128 };             /* added to a record's reason */
 enum { REELECTION_US = 3500 * 1000 }; /* more than any election timeout */
 
-static void put_stance(struct buf *out, const struct stance *s)
+/* A node lists itself among its suspects for `awaits_workers`. Release 0.4.0 ignores that entry. */
+static void put_stance(struct buf *out, const struct stance *s, unsigned node_id)
 {
+	struct nodeset suspects = s->suspects;
+	if (s->awaits_workers)
+		nodeset_add(&suspects, node_id);
 	partset_put(out, &s->ready);
 	partset_put(out, &s->writing);
 	wire_put_varint(out, s->request.number);
 	wire_put_varint(out, s->request.from);
 	wire_put_varint(out, s->request.to);
-	nodeset_put(out, &s->suspects);
+	nodeset_put(out, &suspects);
 }
 
 static void put_records(const struct mesh *m, struct buf *out)
@@ -76,7 +80,7 @@ void announce_update(struct mesh *m)
 		wire_put_varint(&next, s->preferences.priority);
 	if (mode->has_primary) {
 		wire_put_varint(&next, m->ownership.endpoint.sentinel_port);
-		put_stance(&next, s);
+		put_stance(&next, s, m->self.node_id);
 		const size_t records = next.len;
 		put_records(m, &next);
 		pr->leaders_digest =
@@ -134,7 +138,7 @@ static bool have_same_effect(const struct mesh_preferences *a, const struct mesh
 	return mesh_replica_priority(a) == mesh_replica_priority(b) && a->is_hidden == b->is_hidden;
 }
 
-static void read_stance(struct wire *in, struct stance *s)
+static void read_stance(struct wire *in, struct stance *s, unsigned node_id)
 {
 	const uint64_t port = wire_varint(in);
 	s->sentinel_port = wire_require(in, port <= UINT16_MAX) ? (uint16_t)port : 0;
@@ -144,6 +148,7 @@ static void read_stance(struct wire *in, struct stance *s)
 	s->request.from = read_node(in);
 	s->request.to = read_node(in);
 	nodeset_read(in, &s->suspects);
+	s->awaits_workers = nodeset_has(&s->suspects, node_id);
 }
 
 static void read_records(struct mesh *m, struct peer_link *l, struct wire *in)
@@ -221,7 +226,7 @@ void announce_on_primary(struct mesh *m, struct peer_link *l, struct wire *in)
 			    .preferences = read_preferences(in, flags),
 			    .writing = partset_all() };
 	if (flags & HAS_PRIMARY)
-		read_stance(in, &s);
+		read_stance(in, &s, l->peer->node_id);
 	if (!wire_require(in, writers <= MESH_WRITERS_PRIMARY && version <= PRIMARY_TERM_MAX))
 		return;
 	/* No peer may switch a node in strong mode to several writers. */

@@ -3,7 +3,8 @@
  * The best of the ready nodes takes the next term of a vacant partition. Nodes may disagree about
  * who that is, so a record alone gives no right to write. Whatever made the record, its node leads
  * only once every peer that it hears has announced the same record and has stopped writing, and all
- * that those peers have reported has arrived. A peer's report precedes its announcement.
+ * that those peers have reported has arrived. A peer's report precedes its announcement. That holds
+ * however long a peer's shard is busy or down, since what the primary lacks is set aside (ADR 254).
  *
  * A record that a handover gave to this process needs no agreement from a silent peer: its
  * predecessor was the only writer, and a rival needs this node's agreement. So a frozen member
@@ -21,6 +22,7 @@
 #include "bulkhead/base/panic.h"
 #include "membership/members.h"
 #include "membership/reach.h"
+#include "primary/busy.h"
 #include "primary/leaders.h"
 #include "primary/priority.h"
 #include "primary/quorum.h"
@@ -36,8 +38,7 @@
 
 enum {
 	WAL_PATIENCE_US = 1000 * 1000,
-	SHARD_PATIENCE_US = 3000 * 1000,     /* far more than a worker takes to restart */
-	UNDO_PATIENCE_US = 10 * 1000 * 1000, /* for a torn peer to roll back */
+	SHARD_PATIENCE_US = 3000 * 1000, /* far more than a worker takes to restart */
 	LAG_MAX_US = 1000 * 1000,
 	FROZEN_US = TICK_US + TICK_US / 2, /* a report has not come */
 };
@@ -75,40 +76,58 @@ static const char *find_health_failure(struct mesh *m)
 	return pr->host.has_no_proxy ? "no proxy runs" : NULL;
 }
 
-/* Returns true if the peer has writes of a third node, or of this one, that this node lacks. WAIT
- * may have confirmed those because of that peer alone. It never counts the node that took a write,
- * so the peer's own writes are either on another node too, or unconfirmed. */
-static bool may_have_confirmed(const struct mesh *m, const struct peer_link *l, unsigned p)
+static bool has_writes_of(const struct mesh_partition *part, const struct link_report *report,
+			  unsigned p)
 {
-	const struct vector *ours = stored_get(&m->partition[p].applied),
-			    *theirs = stored_get(&l->report.latest[p]);
-	for (const struct span *s = theirs->span; s < theirs->span + theirs->count; s++) {
-		if (span_node(s) != l->peer->node_id && !vector_covers_span(ours, s))
-			return true;
-	}
-	return false;
+	return report->has_arrived && stored_includes(&part->applied, &report->latest[p]);
 }
 
-/* Returns true if this node may lead without the peer's writes, because they cannot arrive.
- *
- * A shard that is busy, down or loading sends nothing. This node still waits for it, however long
- * that takes, if it may have the only copy of confirmed writes. In strong mode, Raft's election
- * protects those. */
-static bool is_unobtainable(const struct mesh *m, const struct peer_link *l, unsigned p)
+/* Returns true if all that `ours` lacks of `theirs` was written by that node. */
+static bool lacks_only(const struct vector *ours, const struct vector *theirs, unsigned node_id)
 {
-	const bool stays_torn = l->parts.may_undo && partset_has(&l->report.behind, p) &&
-				elapsed_us(m, l->report.target[p].since_us) > UNDO_PATIENCE_US;
-	const bool is_dispensable = report_shard(l, p)->is_stalled &&
-				    (m->consensus != NULL || !may_have_confirmed(m, l, p));
-	return is_dispensable || partset_has(&l->primary.deferred, p) || stays_torn;
+	for (const struct span *s = theirs->span; s < theirs->span + theirs->count; s++) {
+		if (span_node(s) != node_id && !vector_covers_span(ours, s))
+			return false;
+	}
+	return true;
+}
+
+/* A torn peer may have to undo its writes, so it keeps them until it has the rest. */
+static bool cannot_send(const struct peer_link *l, unsigned p)
+{
+	return report_shard(l, p)->is_stalled || l->parts.may_undo;
+}
+
+static bool is_forced(const struct mesh *m, unsigned p)
+{
+	const struct leadership_record *record = leader_of(m, p);
+	return record->reason == REASON_FORCED && record->instance == m->self.instance;
+}
+
+/* Returns true if this node may lead without writes that the peer has. */
+static bool may_pass_over(const struct mesh *m, const struct peer_link *l, unsigned p)
+{
+	/* Raft's election protects the committed ones. */
+	if (m->consensus != NULL)
+		return report_shard(l, p)->is_stalled;
+	/* They belong to another history. */
+	if (partset_has(&l->primary.deferred, p))
+		return true;
+	/* A failed disk holds them back, and no client has had a reply to them. */
+	if (report_shard(l, p)->is_unsynced &&
+	    lacks_only(stored_get(&m->partition[p].applied), stored_get(&l->report.latest[p]),
+		       l->peer->node_id))
+		return true;
+	return cannot_send(l, p) && (is_forced(m, p) || FAULT_BREAKS("primary.busy"));
 }
 
 const struct peer_link *election_stalled_peer(const struct mesh *m, unsigned p)
 {
 	for (unsigned i = 0; i < m->links; i++) {
 		const struct peer_link *l = m->link[i];
-		if (reach_hears(m, l) && report_shard(l, p)->is_stalled &&
-		    !is_unobtainable(m, l, p))
+		if (reach_hears(m, l) && cannot_send(l, p) && !may_pass_over(m, l, p) &&
+		    (!has_writes_of(&m->partition[p], &l->report, p) ||
+		     partset_has(&l->primary.stance.writing, p)))
 			return l;
 	}
 	return NULL;
@@ -126,17 +145,17 @@ static bool lags_behind(const struct mesh *m, const struct peer_link *l, unsigne
  * process's forced failover does not count for it. */
 bool election_lacks_parts(const struct mesh *m)
 {
-	const bool is_forced = is_primary(m, 0) && leader_of(m, 0)->reason == REASON_FORCED;
+	const bool was_forced = is_primary(m, 0) && leader_of(m, 0)->reason == REASON_FORCED;
 	bool hears_all = m->primary.heard >= members_count(m);
 	if (!parts_are_torn(m) || !partset_is_empty(&m->primary.active))
 		return false;
 	if (parts_are_stuck(m))
-		return !is_forced || leader_of(m, 0)->instance != m->self.instance;
+		return !is_forced(m, 0);
 	for (unsigned i = 0; i < m->links; i++) {
 		for (unsigned shard = 0; shard < m->link[i]->stream->remote.shards; shard++)
 			hears_all &= !m->link[i]->report.shard[shard].is_stalled;
 	}
-	return !hears_all && !is_forced && !FAULT_BREAKS("whole.lead");
+	return !hears_all && !was_forced && !FAULT_BREAKS("whole.lead");
 }
 
 /* Nodes in different modes refuse each other, so during a rolling change the restarted ones cannot
@@ -162,7 +181,8 @@ static struct partset find_ready(const struct mesh *m)
 {
 	const struct primary *pr = &m->primary;
 	const struct partset none = { 0 };
-	struct partset ready = m->ownership.serves;
+	/* Clients would wait for a busy shard, while another node could serve them. */
+	struct partset ready = partset_without(m->ownership.serves, &pr->busy);
 	/* It would get no lease. */
 	if (!pr->has_quorum)
 		return none;
@@ -187,7 +207,7 @@ static struct partset find_ready(const struct mesh *m)
 	for (unsigned i = 0; i < m->links; i++) {
 		const struct peer_link *l = m->link[i];
 		PARTSET_EACH (p, &l->report.behind) {
-			if (reach_hears(m, l) && !is_unobtainable(m, l, p) && lags_behind(m, l, p))
+			if (reach_hears(m, l) && !may_pass_over(m, l, p) && lags_behind(m, l, p))
 				partset_remove(&ready, p);
 		}
 	}
@@ -221,6 +241,7 @@ void election_assess(struct mesh *m)
 	pr->health_failure = find_health_failure(m);
 	priority_announce(m);
 	unmerged_assess(m);
+	pr->busy = partset_without(busy_partitions(m), &pr->active);
 	pr->stance.ready = find_ready(m);
 	pr->followed = find_followed(m);
 }
@@ -357,9 +378,8 @@ static bool has_confirmed(const struct mesh *m, const struct peer_link *l, unsig
 	if (report_shard(l, p)->is_loading && needs_loading_peers(m, p))
 		return false;
 	/* A primary that lacks a write could grant a lock twice. */
-	return is_unobtainable(m, l, p) || FAULT_BREAKS("primary.catch_up") ||
-	       (l->report.has_arrived &&
-		stored_includes(&m->partition[p].applied, &l->report.latest[p]));
+	return has_writes_of(&m->partition[p], &l->report, p) || may_pass_over(m, l, p) ||
+	       FAULT_BREAKS("primary.catch_up");
 }
 
 const struct peer_link *election_awaited(const struct mesh *m, unsigned p)
@@ -383,11 +403,13 @@ static bool expects_member(const struct mesh *m)
 	return 2 * m->primary.heard <= members_count(m);
 }
 
-static bool is_any_unobtainable(const struct mesh *m)
+/* Returns true if a peer may have writes that this node is about to lead without. */
+static bool may_lack_writes(const struct mesh *m)
 {
 	for (unsigned i = 0; i < m->links; i++) {
 		PARTSET_EACH (p, &m->primary.named) {
-			if (is_unobtainable(m, m->link[i], p))
+			if (report_shard(m->link[i], p)->is_stalled ||
+			    may_pass_over(m, m->link[i], p))
 				return true;
 		}
 	}
@@ -399,7 +421,7 @@ static bool is_any_unobtainable(const struct mesh *m)
  * for a peer whose writes cannot arrive, which may include some that this node has lost. */
 static bool may_resume(struct mesh *m, unsigned p)
 {
-	if ((m->primary.heard >= members_count(m) && !is_any_unobtainable(m)) ||
+	if ((m->primary.heard >= members_count(m) && !may_lack_writes(m)) ||
 	    FAULT_BREAKS("primary.restart")) {
 		m->members.table.primary[p].instance = m->self.instance;
 		return true;
@@ -419,14 +441,18 @@ static bool may_succeed(struct mesh *m, unsigned p)
 	return false;
 }
 
+bool election_was_named_within(const struct mesh *m, uint64_t us)
+{
+	return m->primary.named_us != 0 && elapsed_us(m, m->primary.named_us) < us;
+}
+
 /* After a failover, a peer may be the only one that has a library or user which WAIT has counted.
  * Its offers precede its agreement. One that this node refuses must not keep it from leading. */
 static bool awaits_definitions(const struct mesh *m, unsigned p)
 {
-	enum { PATIENCE_MS = 1000 };
-	const struct leadership_record *record = leader_of(m, p);
-	return !reason_is_handover(record->reason) &&
-	       m->now.wall_ms - record->since_ms < PATIENCE_MS && !definitions_have_arrived(m);
+	enum { PATIENCE_US = 1000 * 1000 };
+	return !reason_is_handover(leader_of(m, p)->reason) &&
+	       election_was_named_within(m, PATIENCE_US) && !definitions_have_arrived(m);
 }
 
 static void activate(struct mesh *m)

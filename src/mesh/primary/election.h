@@ -17,10 +17,13 @@ unsigned election_best_peer(const struct mesh *m, unsigned p);
 unsigned election_best_peer_within(const struct mesh *m, unsigned p, uint64_t silence_us);
 /* Returns a peer whose agreement or writes this node needs before it leads, or NULL. */
 const struct peer_link *election_awaited(const struct mesh *m, unsigned p);
-/* Returns a peer whose stalled shard has writes that this node needs before it leads, or NULL. */
+/* Returns a peer that cannot send writes which this node needs before it leads, or NULL. */
 const struct peer_link *election_stalled_peer(const struct mesh *m, unsigned p);
 /* Returns a member whose consistency or replication-factor keeps this node from leading, or 0. */
 unsigned election_member_in_other_mode(const struct mesh *m);
+/* Returns true if a new record has named this node less than that long ago. The record's own time
+ * is by its author's clock. */
+bool election_was_named_within(const struct mesh *m, uint64_t us);
 /* Claims the vacant partitions for which this node is the best, and activates its records. */
 void election_step(struct mesh *m);
 

@@ -36,7 +36,7 @@ enum {
 	SETTLED_US = 1000 * 1000, /* age of a link or a process that may get or lose partitions */
 	PAUSE_US = 200 * 1000,    /* between two handovers */
 	FAILED_PAUSE_US = 5000 * 1000,
-	MERGE_MS = 5000,        /* for which a node that was named tries to merge refused writes */
+	MERGE_US = 5000 * 1000, /* for which a node that was named tries to merge refused writes */
 	PROMPT_US = 500 * 1000, /* more than the time between two reports */
 };
 
@@ -81,9 +81,12 @@ static unsigned for_health_failure(const struct mesh *m, unsigned p)
 	bool lacks_copy = !partset_has(&m->ownership.serves, p) &&
 			  elapsed_us(m, m->created_us) > PEER_DOWN_US;
 	bool lacks_writes = !partset_has(&m->primary.active, p) &&
-			    m->now.wall_ms > leader_of(m, p)->since_ms + MERGE_MS &&
+			    !election_was_named_within(m, MERGE_US) &&
 			    (unmerged_blocker(m, p) != NULL || election_lacks_parts(m));
-	if (m->primary.health_failure == NULL && !lacks_copy && !lacks_writes)
+	/* A command that cannot be cancelled keeps it from beginning to lead. */
+	bool is_busy =
+		partset_has(&m->primary.busy, p) && !election_was_named_within(m, HANDOVER_US);
+	if (m->primary.health_failure == NULL && !lacks_copy && !lacks_writes && !is_busy)
 		return 0;
 	return best_successor(m, p);
 }
@@ -199,7 +202,7 @@ static void begin(struct mesh *m)
 	if (cause->reason == REASON_UNHEALTHY)
 		events_log(m, true, "this node gives up being primary: %s",
 			   pr->health_failure != NULL ? pr->health_failure
-						      : "it has not caught up");
+						      : "it is busy, or has not caught up");
 	h->stage = HANDOVER_DRAINING;
 	h->reason = cause->reason;
 	h->choose = cause->successor;

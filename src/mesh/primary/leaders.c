@@ -115,6 +115,21 @@ bool leaders_await_successor(const struct mesh *m)
 	return false;
 }
 
+const struct peer_link *leaders_idle_primary(const struct mesh *m)
+{
+	const struct peer_link *l = NULL;
+	for (unsigned p = 0, node_id = 0; p < BH_PARTITIONS; p++) {
+		if (leader_of(m, p)->node_id != node_id) {
+			node_id = leader_of(m, p)->node_id;
+			l = link_of_node(m, node_id);
+		}
+		if (l != NULL && l->primary.has_arrived &&
+		    !partset_has(&l->primary.stance.writing, p))
+			return l;
+	}
+	return NULL;
+}
+
 bool leaders_have_open_agreement(const struct mesh *m, unsigned p)
 {
 	for (unsigned i = 0; i < m->links && !FAULT_BREAKS("primary.agreed"); i++) {
@@ -134,6 +149,8 @@ void leaders_store(struct mesh *m, unsigned p, const struct leadership_record *r
 	struct peer_link *former = link_of_node(m, leader_of(m, p)->node_id);
 	if (former != NULL) /* it may still count on this node's agreement to the old record */
 		former->primary.agreed[p] = leadership_rank(leader_of(m, p));
+	if (record->node_id == m->self.node_id && record->term != leader_of(m, p)->term)
+		pr->named_us = m->now.mono_us;
 	pr->previous[p] = *leader_of(m, p);
 	m->members.table.primary[p] = *record;
 	m->members.version += record->term != 0; /* term 0 is not saved */

@@ -30,5 +30,7 @@ void leaders_confirm_successors(struct mesh *m);
 /* Returns true while this node is the predecessor in an unconfirmed partition. */
 bool leaders_await_successor(const struct mesh *m);
 struct primary_share leaders_share(const struct mesh *m, unsigned node_id);
+/* Returns a peer that is named as a partition's primary and does not take its writes, or NULL. */
+const struct peer_link *leaders_idle_primary(const struct mesh *m);
 
 #endif

@@ -190,7 +190,8 @@ struct link_inbox {
 
 struct remote_shard {
 	bool is_stalled;
-	bool is_loading; /* stalled, but only until its node has started */
+	bool is_loading;  /* stalled, but only until its node has started */
+	bool is_unsynced; /* stalled, as report_is_unsynced() says */
 	uint64_t clock_ms, pushed_ms, membership_hash;
 	uint64_t previous_ms;   /* clock of the report before */
 	uint64_t membership_ms; /* a greater clock was reported with the present hash */

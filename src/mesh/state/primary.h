@@ -38,9 +38,10 @@ struct stance {
 	bool is_cluster;           /* it answers the Redis Cluster protocol */
 	bool has_resigned;         /* it has lacked the quorum for a while */
 	bool is_restarting;
+	bool awaits_workers;     /* of its peers, for a handover, a stop or a commit (busy.c) */
 	uint16_t sentinel_port;  /* only in a peer's stance */
 	struct partset ready;    /* it could become their primary now */
-	struct partset writing;  /* its workers may write these */
+	struct partset writing;  /* its workers may write these, or have unreported writes */
 	struct nodeset suspects; /* the members that it would not accept as primary */
 	struct mesh_preferences preferences;
 	struct handover_request request;
@@ -145,6 +146,13 @@ struct primary {
 
 	const char *health_failure; /* NULL: none */
 	uint64_t wal_good_us, shards_good_us;
+	uint64_t named_us;     /* when a new record last named this node; 0: not in this process */
+	uint64_t unwritten_us; /* since when some peer that is named takes no writes; or 0 */
+
+	/* busy.c */
+	struct partset busy;  /* not active, and their worker does not answer */
+	uint64_t awaiting_us; /* since when this node waits for its peers; or 0 */
+	bool needs_workers;
 
 	/* `cluster failover` */
 	struct partset goal;

@@ -26,7 +26,13 @@
 #include "util/containers.h"
 #include "util/events.h"
 
-enum activity { ACTIVITY_RUNNING, ACTIVITY_STALLED, ACTIVITY_LOADING };
+enum activity { ACTIVITY_RUNNING, ACTIVITY_STALLED, ACTIVITY_LOADING, ACTIVITY_UNSYNCED };
+
+bool report_is_unsynced(const struct mesh *m, const struct cursor *c)
+{
+	return m->sends_only_durable && c->blocked_us != 0 &&
+	       elapsed_us(m, c->blocked_us) > stall_limit_us(m);
+}
 
 static bool is_stalled(const struct mesh *m, const struct worker_channel *channel,
 		       const struct cursor *c)
@@ -43,6 +49,8 @@ static enum activity activity_of(const struct mesh *m, const struct worker_chann
 {
 	if (!is_stalled(m, channel, c))
 		return ACTIVITY_RUNNING;
+	if (report_is_unsynced(m, c))
+		return ACTIVITY_UNSYNCED;
 	/* mesh_note_loading() advances this time; afterwards the worker has to connect. */
 	return elapsed_us(m, m->catch_up.began_us) < PEER_DOWN_US ? ACTIVITY_LOADING
 								  : ACTIVITY_STALLED;
@@ -193,6 +201,7 @@ static void read_shard(struct remote_shard *shard, struct wire *in)
 	const unsigned activity = wire_u8(in);
 	shard->is_stalled = activity != ACTIVITY_RUNNING;
 	shard->is_loading = activity == ACTIVITY_LOADING;
+	shard->is_unsynced = activity == ACTIVITY_UNSYNCED;
 	shard->clock_ms = max_u64(shard->clock_ms, wire_u64(in));
 	shard->pushed_ms = wire_u64(in);
 	uint64_t membership_hash = wire_u64(in);

@@ -5,6 +5,9 @@
  * stores its number in its proxy's page, so that no later script is killed in its place. A worker
  * that is to stop meanwhile does so at once, like one that is killed: its successor undoes the
  * script and runs it again.
+ *
+ * A script that has only read is cancelled while a change of primary waits for this node's workers
+ * (mesh/primary/busy.c).
  */
 #include "bulkhead/redis_cluster/min_replicas.h"
 #include "bulkhead/script/script.h"
@@ -35,6 +38,14 @@
  * its worker is to stop. */
 #define OUTSIDE_EVERY_NS 20000000ull
 #define STOP_PATIENCE_NS 1000000000ull
+/* What it gets before a change of primary cancels it. */
+#define CANCEL_PATIENCE_NS 100000000ull
+
+#define ERR_CANCELLED \
+	"TRYAGAIN the script was cancelled because a failover or a planned stop was waiting for " \
+	"its shard; it has written nothing"
+
+static bool is_cancelled;
 
 static const char *refusal(void *arg, const struct exec *x, unsigned shard, bool is_hard)
 {
@@ -165,6 +176,12 @@ static bool look(void *arg)
 		atomic_store_explicit(&w->page->script.long_shards, w->script.shards,
 				      memory_order_relaxed);
 	}
+	if (spent >= CANCEL_PATIENCE_NS && w->gossip != NULL && w->gossip->needs_workers &&
+	    script_has_only_read()) {
+		log_warn("cancelled a script that held up a change of primary");
+		is_cancelled = true;
+		return true;
+	}
 	if (!w->script.is_slow && spent >= limit)
 		tell(w);
 	if (now - w->script.looked_ns >= OUTSIDE_EVERY_NS) {
@@ -185,6 +202,10 @@ static const char *end(void *arg, bool has_written)
 	if (w->script.is_slow ||
 	    atomic_load_explicit(&w->page->script.long_shards, memory_order_relaxed) != 0)
 		script_host_forget(w);
+	if (is_cancelled) {
+		is_cancelled = false;
+		return ERR_CANCELLED;
+	}
 	return has_written && w->shard.fence.has_primary ? ownership_late_refusal() : NULL;
 }
 

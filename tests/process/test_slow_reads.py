@@ -1,0 +1,50 @@
+"""A script on a replica holds up neither a failover nor a planned stop. tests/sim/test_primary.c covers when it is cancelled."""
+import contextlib
+
+import pytest
+import redis
+
+from harness import await_event
+from support.failover import ask, call, connection, primary_of
+
+pytestmark = pytest.mark.real_time("cpu")
+
+
+@contextlib.contextmanager
+def endless_script(node):
+    """Yields its connection. It catches the errors of its calls, which must not keep it alive."""
+    with connection(node.port) as link:
+        ask(link, "READONLY")  # for strong mode
+        link.send_command("EVAL", "while true do pcall(redis.call, 'EXISTS', KEYS[1]) end", 1, "key")
+        await_event("it runs", lambda: "has been running" in node.log(), every=0.01)
+        yield link
+
+
+def check_cancelled(link):
+    with pytest.raises(redis.ResponseError, match="the script was cancelled"):
+        link.read_response()
+
+
+@pytest.mark.parametrize("options", [{"writers": "primary"}, {"consistency": "strong"}], ids=str)
+def test_a_failover_cancels_the_script_in_its_way(make_mesh, options):
+    """Only the busy replica may lead."""
+    mesh = make_mesh([1, 1, 1], busy_reply_threshold=10, **options)
+    old = primary_of(mesh)
+    busy, barred = (node for node in mesh if node is not old)
+    assert call(barred, "CONFIG", "SET", "replica-priority", 0) == "OK"
+    assert call(old, "SET", "key", 1) == "OK" and call(old, "WAIT", 2, 0) == 2
+    with endless_script(busy) as link:
+        old.crash()
+        check_cancelled(link)
+    await_event("it takes writes", lambda: call(busy, "INCR", "key") == 2, every=0.05)
+
+
+def test_a_planned_stop_cancels_the_script_in_its_way(make_mesh):
+    mesh = make_mesh([1, 1, 1], writers="primary", busy_reply_threshold=10, shutdown_timeout=600)
+    old = primary_of(mesh)
+    replicas = [node for node in mesh if node is not old]
+    with endless_script(replicas[0]) as link:
+        assert call(old, "SET", "key", 1) == "OK"
+        assert old.stop() == 0
+        check_cancelled(link)
+    assert call(primary_of(replicas), "INCR", "key") == 2
