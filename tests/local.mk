@@ -953,6 +953,7 @@ EXTRA_DIST += \
 	tests/support/lanes.py \
 	tests/support/large_values.py \
 	tests/support/listeners.py \
+	tests/support/long_commands.py \
 	tests/support/membership.py \
 	tests/support/memory.py \
 	tests/support/object_stores.py \

@@ -26,6 +26,22 @@ Redis, Connection, SSLConnection = (functools.partial(kind, retry=None, redis_co
                                     for kind in (redis.Redis, redis.Connection, redis.SSLConnection))
 
 
+def replies_to(client, request, count):
+    """Sends `count` commands that are already in RESP, and raises the first error.
+
+    redis-py is slow to encode many words, and sends them in pieces of 6 KB, each of which wakes the proxy."""
+    connection = client.connection_pool.get_connection("_")
+    try:
+        connection.send_packed_command([request])
+        return [connection.read_response() for _ in range(count)]
+    except redis.ResponseError:
+        if count > 1:
+            connection.disconnect()  # replies may be left unread
+        raise
+    finally:
+        client.connection_pool.release(connection)
+
+
 def error_count(info, code):
     """From the result of info(). redis-py 4 leaves a lone "count=N" unparsed."""
     value = info[f"errorstat_{code}"]

@@ -9,6 +9,7 @@ from harness import await_event, descriptors, long_or_short
 from memory_watch import MemoryWatch
 from support.exports import contents, loaded, run_exporter
 from support.failover import try_call
+from support.long_commands import call_ascii, strings_of
 from support.memory import OOM_NODE, measure
 from support.processes import kill_all
 from support.replies import answer_of
@@ -150,12 +151,12 @@ def test_a_running_checkpoint_follows_a_range(make_cluster, has_room):
 
 def push(client, elements):
     for first in range(0, len(elements), 10000):
-        client.rpush("k", *elements[first:first + 10000])
+        call_ascii(client, "RPUSH", "k", *elements[first:first + 10000])
 
 
 def add(client, members):
     for first in range(0, len(members), 10000):
-        client.sadd("k", *members[first:first + 10000])
+        call_ascii(client, "SADD", "k", *members[first:first + 10000])
 
 
 def start_checkpoint(node):
@@ -193,7 +194,7 @@ def test_lrem_needs_no_memory_for_what_it_removes(make_cluster, shape, sign, has
     leave_room(node, 8 * MIB)
     assert client.lrem("k", sign * count, JOB) == count
     finish_and_restart(node)
-    assert node.client().lrange("k", 0, -1) == (["first", JOB, "last"] if shape == "a run" else ["x", JOB] + ["x"] * 299999)
+    assert strings_of(node, "LRANGE", "k", 0, -1) == (["first", JOB, "last"] if shape == "a run" else ["x", JOB] + ["x"] * 299999)
 
 
 @pytest.mark.parametrize("has_checkpoint", [False, True], ids=["idle", "checkpoint"])
@@ -207,10 +208,10 @@ def test_spop_needs_little_more_than_its_reply(make_cluster, size, count, has_ch
     if has_checkpoint:
         start_checkpoint(node)
     leave_room(node, 30 * MIB)
-    popped = client.spop("k", count)
+    popped = strings_of(node, "SPOP", "k", count)
     finish_and_restart(node)
     client = node.client()
-    assert len(popped) == count and sorted([*popped, *client.smembers("k")]) == sorted(members)
+    assert len(popped) == count and sorted(popped + strings_of(node, "SMEMBERS", "k")) == sorted(members)
     assert client.execute_command("PEXPIRETIME", "k") == LATER_MS
 
 
@@ -305,7 +306,7 @@ def test_lrem_needs_no_memory_for_what_stays(make_cluster, count, room, has_chec
     await_empty_spill_files(node)
     finish_and_restart(node)
     expected = {0: SCATTERED[1::2], 150000: SCATTERED[1:300000:2] + SCATTERED[300000:], -150000: SCATTERED[:100000] + SCATTERED[100001::2]}
-    assert node.client().lrange("k", 0, -1) == expected[count]
+    assert strings_of(node, "LRANGE", "k", 0, -1) == expected[count]
 
 
 @pytest.mark.parametrize("count", [40000, 100000])
@@ -459,7 +460,7 @@ def test_a_full_member_runs_a_scattered_lrem(make_mesh, mode):
     assert writer.redis.lrem("k", 0, JOB) == 200000
     writer.redis.config_set("node-memory", "512mb")
     await_equal(mesh)
-    assert writer.redis.lrange("k", 0, -1) == SCATTERED[1::2]
+    assert strings_of(writer, "LRANGE", "k", 0, -1) == SCATTERED[1::2]
 
 
 @pytest.mark.parametrize("mode", long_or_short(MODES, ["any", "strong"]))

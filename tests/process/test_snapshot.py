@@ -13,6 +13,7 @@ import time
 import pytest
 import redis
 from harness import BIN, await_event, long_or_short, resp
+from plain_client import replies_to
 from support.wal import digest, fill
 
 WIDTH = 12
@@ -273,13 +274,14 @@ def test_a_full_server_starts_from_its_own_save(make_cluster):
 def fill_node(client, shape):
     value = os.urandom(1000)
     for i in itertools.count():
+        if shape == "strings":
+            words = ["SET", f"k{i}", value * 50]
+        elif shape == "small":
+            words = ["MSET", *(word for j in range(250) for word in (b"k%d:%d" % (i, j), value[:200]))]
+        else:
+            words = ["RPUSH", "queue", *[value] * 50]
         try:
-            if shape == "strings":
-                client.set(f"k{i}", value * 50)
-            elif shape == "small":
-                client.mset({f"k{i}:{j}": value[:200] for j in range(250)})
-            else:
-                client.rpush("queue", *[value] * 50)
+            replies_to(client, resp(*words), 1)
         except redis.ResponseError as error:
             assert "node-memory" in str(error)
             return

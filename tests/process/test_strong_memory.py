@@ -9,6 +9,7 @@ import redis
 from harness import await_event, resp, status_kib
 from memory_watch import MemoryWatch
 from support.failover import primary_of
+from support.long_commands import call_ascii
 from support.memory import MIB
 from support.state_sync import STRONG_JOBS, TIGHT_STRONG, MeteredRelay, fill_queue
 from support.strong import await_reply, start_with_key
@@ -16,7 +17,7 @@ from support.strong import await_reply, start_with_key
 
 def write_keys(node, count, fill):
     for first in range(0, count, 100):
-        node.redis.mset({f"key:{i}": fill * 8000 for i in range(first, first + 100)})
+        call_ascii(node.redis, "MSET", *(word for i in range(first, first + 100) for word in (f"key:{i}", fill * 8000)))
 
 
 def await_repaired(nodes):
@@ -96,7 +97,7 @@ def test_a_full_replica_copies_a_queue_with_one_large_job(make_mesh):
     for mib in range(20, 91, 10):
         await_event(f"the primary has {mib} MiB", lambda mib=mib: grow() >= mib * MIB, every=0)
     other.crash()
-    watch = MemoryWatch([late], every=0.02)
+    watch = MemoryWatch([late], every=0.02, limit=90 * MIB)
     late.start()
     await_reply([primary], 1, "WAIT", 1, 1000)
     watch.ended.set()

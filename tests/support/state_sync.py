@@ -9,6 +9,7 @@ from cluster import write_unsent
 from harness import await_event
 from slow_link import SlowRelay
 from support.failover import primary_of
+from support.long_commands import call_ascii
 from support.memory import MIB
 from support.strong import serving_primary
 
@@ -85,7 +86,7 @@ def pause_causes(node):
 def fill_queue(mesh, name="jobs"):
     primary = primary_of(mesh)
     for first in range(0, STRONG_JOBS, 500):
-        primary.redis.rpush(name, *(f"{i:01000}" for i in range(first, first + 500)))
+        call_ascii(primary.redis, "RPUSH", name, *(str(i).zfill(1000) for i in range(first, first + 500)))
     assert primary.redis.wait(len(mesh) - 1, 60000) == len(mesh) - 1
     return primary
 
