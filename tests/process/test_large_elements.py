@@ -54,7 +54,7 @@ def lower_limit(node, limit=LIMIT):
 
 @contextlib.contextmanager
 def within_limit(*nodes, limit=LIMIT):
-    watch = MemoryWatch(list(nodes), every=0.02)
+    watch = MemoryWatch(list(nodes), every=0.02, limit=limit)
     yield
     watch.ended.set()
     watch.join()

@@ -8,6 +8,7 @@ import redis
 
 import harness
 from harness import await_event
+from memory_watch import is_far_below
 from support.replies import answer_of
 
 IS_SANITIZED = "asan" in str(harness.BIN)
@@ -32,6 +33,8 @@ def staying_below(cluster, limit):
 
     def sample():
         while not peaks or not ended.wait(0.02):
+            if peaks and is_far_below(pids, limit):
+                continue
             # The processes are read one by one, so memory that passes from one to another would count twice.
             first, second = ([resident([pid]) for pid in pids] for _ in range(2))
             peaks.append(sum(map(min, first, second)))
