@@ -2,7 +2,8 @@
  *
  * Garbage is found the way expired keys are: by samples, which go on while more than a tenth of
  * them is garbage. A sample visits many tables even if they are empty, so one that finds nothing to
- * do is followed by a pause.
+ * do is followed by a pause. Removing garbage and merging epochs are writes, so a partition that has
+ * a primary leaves both to it.
  *
  * Invariant: convergence never depends on removing garbage. It does depend on the samples' finding
  * unordered ranges (types/string/crdt/patch.h).
@@ -142,8 +143,10 @@ static void sweep_key(struct replica *r, struct sampling *s, unsigned db, struct
 	s->sweep.random = ++r->samples * 0x9e3779b97f4a7c15ull >> 16;
 	if (s->hidden == HIDDEN_PATCHES)
 		patch_sweep(&o, dot, &s->sweep);
-	else
+	else if (replica_may_write(r, k.partition))
 		object_methods(&o)->sweep(&o, &s->sweep);
+	else
+		s->sweep.seen++;
 	replica_release(r, mark);
 }
 
@@ -189,8 +192,8 @@ bool replica_maintain(struct replica *r)
 	has_more |= fold_metadata(r);
 	if (r->trial.is_open)
 		return has_more; /* a sweep takes a stamp, which would end the trial */
-	for (unsigned p = r->first; p < r->end && !replica_is_read_only(r); p++) {
-		if (merge_from(r, p) != 0)
+	for (unsigned p = r->first; p < r->end; p++) {
+		if (replica_may_write(r, p) && merge_from(r, p) != 0)
 			(void)replica_transact(r, merge_epochs, &p);
 	}
 	for (unsigned type = 0; type < TYPE__COUNT; type++) {

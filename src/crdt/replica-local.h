@@ -34,9 +34,9 @@ struct sample_pause {
 struct retention {
 	uint64_t heard_ms;                      /* see WORKER_WATERMARKS */
 	uint64_t last_stable_ms, last_heard_ms; /* the latest that were not 0, or the start */
-	uint64_t short_ms, lagged_ms; /* when memory was last short; when heard_ms last lagged */
-	uint64_t base_bytes;          /* the least data since the shard began to wait */
-	uint64_t apart_stamp;         /* the clock when it last lost touch with a member */
+	uint64_t short_ms;                      /* when memory was last short */
+	uint64_t base_bytes;                    /* the least data since the shard began to wait */
+	uint64_t apart_stamp; /* the clock when it last lost touch with a member */
 	bool is_dropping, is_apart, knows_members;
 	unsigned members;
 	struct known_member {
@@ -155,6 +155,12 @@ static inline bool replica_is_read_only(const struct replica *r)
 {
 	return r->config.is_strong && r->sh->page->leads == 0 &&
 	       (replicated_membership(r->sh) & MEMBERSHIP_CONVERTED);
+}
+
+/* Background work must ask this. With primaries, a write of another node would fork the history. */
+static inline bool replica_may_write(const struct replica *r, unsigned partition)
+{
+	return !shard_is_fenced(r->sh, partition) && !replica_is_read_only(r);
 }
 
 /* Returns false while streams may have state that no peer knows, which a copy would mix up. */

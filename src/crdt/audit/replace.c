@@ -36,7 +36,8 @@ static void save_value(struct replica *r, struct replacement *with)
 {
 	struct shard *sh = r->sh;
 	struct key k;
-	if (keyspace_find(sh, with->db, &with->key) == NULL || replica_is_read_only(r))
+	if (keyspace_find(sh, with->db, &with->key) == NULL ||
+	    !replica_may_write(r, with->key.partition))
 		return;
 	buf_printf(&with->saved_as, "bulkhead-audit:{%u}:%u:%" PRIu64 ":",
 		   tag_of(with->key.partition), r->config.node_id, sh->now_ms);

@@ -12,9 +12,8 @@
 enum {
 	LAG_MAX_MS = 2000, /* peers that have not been heard for longer are out of touch */
 	WAITING_MS = STABLE_MARGIN_MS + LAG_MAX_MS,
-	SHORTAGE_MS = 1000,      /* a shortage of memory counts for so long */
-	SHORT_HOLD_MS = 250,     /* meanwhile expired keys are held as if all members were up */
-	PRIMARY_FIRST_MS = 3000, /* other nodes leave a rewrite to the primary for so long */
+	SHORTAGE_MS = 1000,  /* a shortage of memory counts for so long */
+	SHORT_HOLD_MS = 250, /* meanwhile expired keys are held as if all members were up */
 	/* The data may grow by 1/n while the shard waits, or by the minimum. */
 	GROWTH_SHARE = 8,
 	GROWTH_BYTES_MIN = 1 << 20,
@@ -84,8 +83,6 @@ static void update_contact(struct replica *r)
 	if (is_apart && !t->is_apart)
 		t->apart_stamp = r->sh->page->hlc;
 	t->is_apart = is_apart;
-	if (age(r, t->heard_ms) > LAG_MAX_MS)
-		t->lagged_ms = now(r);
 }
 
 void retention_update(struct replica *r)
@@ -154,6 +151,8 @@ uint64_t retention_range_limit(const struct replica *r)
 bool retention_drops_part(const struct replica *r, unsigned partition, uint64_t dot)
 {
 	const struct retention *t = &r->retention;
+	if (r->sh->fence.has_primary) /* its owner writes again only after it has seen this */
+		return true;
 	if (stamp_node(dot) == r->config.node_id) /* of an epoch that stays apart */
 		return t->is_dropping || retention_has_earlier_epochs(r, partition);
 	for (unsigned i = 0; i < t->members; i++) {
@@ -179,7 +178,5 @@ bool retention_doubts_part(const struct replica *r, uint64_t dot)
 
 bool retention_may_rewrite(const struct replica *r, unsigned partition)
 {
-	bool is_fenced = r->sh->fence.partitions[partition / 64] >> partition % 64 & 1;
-	return age(r, r->retention.heard_ms) <= LAG_MAX_MS &&
-	       (!is_fenced || age(r, r->retention.lagged_ms) > PRIMARY_FIRST_MS);
+	return age(r, r->retention.heard_ms) <= LAG_MAX_MS && replica_may_write(r, partition);
 }
