@@ -208,8 +208,8 @@ void check_catch_up(struct node *n)
 			return;
 	}
 	for (unsigned i = 0; i < sim.writes; i++)
-		sim_require(!n->is_due[i] || node_has(n, i), "node %u caught up without write %u",
-			    n->id, i);
+		sim_require(!n->is_due[i] || node_has(n, i) || sim.write[i].is_set_aside,
+			    "node %u caught up without write %u", n->id, i);
 }
 
 void check_rollback(struct node *n)
@@ -243,7 +243,7 @@ void check_note_saved(struct node *n, struct slice request)
 			if (sim.tag[write->tag].partition != e.partition || !node_has(n, i) ||
 			    vector_covers(&history, write->stamp))
 				continue;
-			write->origin_lost = write->all_lost = true;
+			write->origin_lost = write->all_lost = write->is_set_aside = true;
 			write->acked = write->durable = 0;
 		}
 	}

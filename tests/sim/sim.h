@@ -143,8 +143,9 @@ struct write {
 	unsigned deleted_by; /* number of a write, or 0 */
 	uint64_t at_us, stamp, stamp_ms, position, lsn;
 	bool origin_lost, all_lost;
-	bool is_part;   /* of a cross-shard transaction */
-	bool has_queue; /* it left one of three entries pending, in version 3 */
+	bool is_set_aside; /* a node has saved it as unsent */
+	bool is_part;      /* of a cross-shard transaction */
+	bool has_queue;    /* it left one of three entries pending, in version 3 */
 	unsigned acked, durable, settled_without, delivered; /* a bit per node */
 	unsigned must_report; /* nodes that settled without it, and have not restarted since */
 };

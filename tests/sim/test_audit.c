@@ -217,7 +217,7 @@ START_TEST(test_audit_an_unknown_member_saves_its_keys_before_it_loses_any)
 		ck_assert_str_eq(run(a, "MGET @deleted @count"), "*2\r\n$-1\r\n$4\r\n1111\r\n");
 		ck_assert(partset_has(&c->saved, sim.tag[TAG].partition));
 		ck_assert(partset_is_empty(&a->saved) && partset_is_empty(&b->saved));
-		assert_logged(c, "has saved its keys of partition");
+		assert_logged(c, "has saved its data in unsent/");
 		sim_finish();
 	}
 }
