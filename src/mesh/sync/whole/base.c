@@ -265,6 +265,13 @@ bool base_lacks(const struct mesh *m, unsigned p, const struct span *s)
 	       !vector_covers_span(stored_get(&m->undo.base[p]), s);
 }
 
+bool base_is_replaced(const struct mesh *m, unsigned p)
+{
+	return partset_has(&m->undo.saved, p) &&
+	       vector_has_diverged(stored_get(&m->undo.base[p]),
+				   stored_get(&m->partition[p].applied));
+}
+
 static bool has_changed(const struct mesh *m, unsigned p)
 {
 	const struct vector *v = stored_get(&m->partition[p].applied);
@@ -273,7 +280,7 @@ static bool has_changed(const struct mesh *m, unsigned p)
 			return true;
 	}
 	/* The primary's copy may have replaced it, and have no write that the base lacks. */
-	return spool_blocks(m, p) || vector_has_diverged(stored_get(&m->undo.base[p]), v);
+	return spool_blocks(m, p) || base_is_replaced(m, p);
 }
 
 bool base_restore(struct mesh *m)

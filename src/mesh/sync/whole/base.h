@@ -16,6 +16,8 @@ void base_clear(struct undo *u);
 
 /* Returns true if a rollback would undo these writes. */
 bool base_lacks(const struct mesh *m, unsigned p, const struct span *s);
+/* Returns true if the primary's copy has replaced the saved one, which had diverged. */
+bool base_is_replaced(const struct mesh *m, unsigned p);
 /* Ends the copy that is on its way to or from a worker, if any. */
 void base_cancel(struct mesh *m);
 void base_on_piece(struct mesh *m, const struct worker_channel *channel, struct slice piece);

@@ -134,7 +134,8 @@ static bool is_whole(const struct mesh *m, const struct peer_link *l)
 	       (l->parts.has_answered || !parts_apply(m));
 }
 
-/* Returns true if no whole peer has the writes, and they are not to be saved as unsent ones. */
+/* Returns true if no whole peer has the writes, and they are not to be saved as unsent ones. A term
+ * counts only if it came with a replacement, which no such peer could then complete. */
 static bool is_excess(const struct mesh *m, unsigned p, const struct span *s)
 {
 	for (unsigned i = 0; i < m->links; i++) {
@@ -143,7 +144,7 @@ static bool is_excess(const struct mesh *m, unsigned p, const struct span *s)
 		    (terms_has_diverged(m, l, p) && !base_lacks(m, p, s)))
 			return false;
 	}
-	return span_term(s) == 0;
+	return span_term(s) == 0 || base_is_replaced(m, p);
 }
 
 static bool find_excess(const struct mesh *m, unsigned *ret_partition, struct span *ret)
