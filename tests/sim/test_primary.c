@@ -709,7 +709,8 @@ static void force_past_a_slow_read(void)
 	sim_finish();
 }
 
-/* The read begins too late for the others to prefer node 3, and cannot be cancelled. */
+/* The read begins too late for the others to prefer node 3, and cannot be cancelled. The wall
+ * clocks stand still, so only the successor's monotonic clock can time its wait. */
 static void replace_a_successor_that_turns_busy(void)
 {
 	start_with_a(3);
@@ -717,8 +718,12 @@ static void replace_a_successor_that_turns_busy(void)
 	node_kill_gossip(a, 5 * SECOND);
 	sim_run(400 * MS);
 	begin_slow_read(b);
+	EACH_NODE (n)
+		n->frozen_ms = node_wall_ms(n);
 	sim_run(2500 * MS);
 	ck_assert_ptr_eq(primary_of(0), c);
+	EACH_NODE (n)
+		n->frozen_ms = 0;
 	finish_reads(2);
 }
 
@@ -739,6 +744,33 @@ static void wait_for_the_primarys_shard(void)
 			    node_has(primary_of(0), sim.writes - 1),
 		    "the new primary is behind");
 	sim_heal_and_finish();
+}
+
+/* Under `appendfsync always`, the primary has to give up while a write cannot leave. If that waits
+ * for the disk, no client has had a reply. If it waits for another shard, one may have. */
+static void pass_over_only_unsynced_writes(void)
+{
+	for (unsigned is_synced = 0; is_synced < 2; is_synced++) {
+		start_with_a(3);
+		a->fsyncs_always = true;
+		node_configure(a);
+		struct worker *other = &a->worker[worker_of(a) == a->worker];
+		const unsigned write = is_synced ? workload_increment_reading(a, 0, other)
+						 : workload_increment(a, 0);
+		*(is_synced ? &other->resume_us : &a->fsync_us) = sim.now_us + 9 * SECOND;
+		primaries.host[0].has_no_proxy = true;
+		sim_run(8 * SECOND);
+		if (is_synced)
+			ck_assert(primary_of(0) == NULL || primary_of(0) == a);
+		else
+			ck_assert(primary_of(0) == b && !node_has(b, write));
+		primaries.host[0].has_no_proxy = false;
+		/* The other shard ends the transaction, in which it was only read. */
+		other->h.sh.page->replica.committed_done = other->h.sh.page->done = a->cross.key;
+		sim_run(3 * SECOND);
+		ck_assert(primary_of(0) == b && node_has(b, write) == is_synced);
+		sim_heal_and_finish();
+	}
 }
 
 /* ---- WAIT ---- */
@@ -1077,6 +1109,7 @@ static void (*const cases[])(void) = {
 	force_past_a_slow_read,
 	replace_a_successor_that_turns_busy,
 	wait_for_the_primarys_shard,
+	pass_over_only_unsynced_writes,
 	settle_writes_after_a_handover,
 	find_when_writes_were_lost,
 	join_right_after_a_first_write,

@@ -163,6 +163,7 @@ struct cursor {
 	uint64_t pushed_ms;  /* own deltas stamped earlier have been passed */
 	uint64_t limit;      /* causal mode: the position of the last cut sent, + 1; else 0 */
 	uint64_t blocked_us; /* since when it waits for the disk or another shard, or 0 */
+	bool awaits_disk;    /* if it waits */
 	bool has_skipped;    /* writes, since the last batch */
 	struct frame live_frame, replayed_frame;
 };

@@ -431,6 +431,17 @@ static bool take_next(struct batch *b, struct reader *r)
 	return true;
 }
 
+/* Returns true if the record at the cursor, or another part of its transaction, is not durable. */
+static bool awaits_disk(struct batch *b, const struct reader *r)
+{
+	for (unsigned i = 0; i < b->m->self.shards; i++) {
+		struct reader *other = &b->reader[i];
+		if ((r->head.shards >> i & 1) && peek(other) != NULL && awaits_fsync(other))
+			return true;
+	}
+	return awaits_fsync(r);
+}
+
 static void fill(struct batch *b)
 {
 	unsigned shards = b->m->self.shards, first = b->link->push.first_shard++;
@@ -442,7 +453,10 @@ static void fill(struct batch *b)
 			bool goes_on = true;
 			while (goes_on && !is_full(b) && peek(r) != NULL)
 				goes_on = take_next(b, r);
-			if (!goes_on && r->cursor->blocked_us == 0)
+			if (goes_on)
+				continue;
+			r->cursor->awaits_disk = awaits_disk(b, r);
+			if (r->cursor->blocked_us == 0)
 				r->cursor->blocked_us = b->m->now.mono_us;
 		}
 	} while (b->passed != before);

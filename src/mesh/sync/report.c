@@ -30,7 +30,7 @@ enum activity { ACTIVITY_RUNNING, ACTIVITY_STALLED, ACTIVITY_LOADING, ACTIVITY_U
 
 bool report_is_unsynced(const struct mesh *m, const struct cursor *c)
 {
-	return m->sends_only_durable && c->blocked_us != 0 &&
+	return c->blocked_us != 0 && c->awaits_disk &&
 	       elapsed_us(m, c->blocked_us) > stall_limit_us(m);
 }
 
