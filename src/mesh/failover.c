@@ -62,7 +62,7 @@ static bool may_become_ready(const struct mesh *m, unsigned p, unsigned node_id)
 	const struct peer_link *l = link_of_node(m, node_id);
 	if (node_id == m->self.node_id)
 		return partset_has(&m->primary.stance.ready, p) ||
-		       (!partset_is_empty(&m->primary.busy) &&
+		       (!partset_is_empty(&m->primary.busy.partitions) &&
 			partset_has(&m->ownership.serves, p));
 	if (!quorum_is_informed_by(m, l))
 		return false;

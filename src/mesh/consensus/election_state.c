@@ -65,7 +65,7 @@ bool election_state_is_healthy(const struct mesh *m)
 bool election_state_can_lead(const struct mesh *m)
 {
 	return election_state_is_healthy(m) && election_state_stamps_ahead_ms(m) == 0 &&
-	       partset_is_empty(&m->primary.busy);
+	       partset_is_empty(&m->primary.busy.partitions);
 }
 
 bool election_state_is_behind(const struct mesh *m)

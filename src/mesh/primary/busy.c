@@ -8,6 +8,7 @@
  */
 #include "primary/busy.h"
 
+#include "bulkhead/base/panic.h"
 #include "bulkhead/mesh/busy.h"
 #include "primary/election.h"
 #include "primary/handover.h"
@@ -23,23 +24,28 @@ enum {
 	BUSY_US = 500 * 1000, /* less than it takes to suspect a primary */
 };
 
-static struct partset find_unanswered(const struct mesh *m, uint64_t for_us)
+static struct partset find_unanswered(const struct worker_channel *channels, unsigned shards,
+				      uint64_t now_us, uint64_t for_us)
 {
 	struct partset found = { 0 };
-	for (unsigned i = 0; i < m->self.shards; i++) {
-		const struct worker_channel *channel = &m->channel[i];
-		if (!channel->is_ready || !channel->is_polling ||
-		    elapsed_us(m, channel->polled_us) < for_us)
+	for (const struct worker_channel *c = channels; c < channels + shards; c++) {
+		if (!c->is_ready || !c->is_polling || now_us < c->polled_us + for_us)
 			continue;
-		for (unsigned p = channel->first; p < channel->end; p++)
+		for (unsigned p = c->first; p < c->end; p++)
 			partset_add(&found, p);
 	}
 	return found;
 }
 
-struct partset busy_partitions(const struct mesh *m)
+static struct partset find_slow(const struct mesh *m)
 {
-	return find_unanswered(m, BUSY_US);
+	return find_unanswered(m->channel, m->self.shards, m->now.mono_us, SLOW_US);
+}
+
+void busy_assess(struct busy *b, const struct worker_channel *channels, unsigned shards,
+		 const struct partset *active, uint64_t now_us)
+{
+	b->partitions = partset_without(find_unanswered(channels, shards, now_us, BUSY_US), active);
 }
 
 static bool is_ahead_of(const struct mesh_partition *part, const struct peer_link *l, unsigned p)
@@ -74,7 +80,7 @@ static bool has_unreported(const struct mesh_partition *part, const struct peer_
 
 struct partset busy_unreported(const struct mesh *m)
 {
-	const struct partset slow = find_unanswered(m, SLOW_US);
+	const struct partset slow = find_slow(m);
 	struct partset unreported = { 0 };
 	if (m->consensus != NULL || FAULT_BREAKS("primary.unreported"))
 		return unreported;
@@ -89,6 +95,8 @@ struct partset busy_unreported(const struct mesh *m)
 		    has_unreported(part, l, p))
 			partset_add(&unreported, p);
 	}
+	const struct partset named = partset_common(unreported, &m->primary.named);
+	BH_ASSERT(partset_is_empty(&named)); /* it would wait for itself */
 	return unreported;
 }
 
@@ -132,7 +140,7 @@ static bool election_needs_workers(const struct mesh *m)
 		return false;
 	if (m->consensus != NULL)
 		return is_voting(m);
-	struct partset slow = find_unanswered(m, SLOW_US);
+	struct partset slow = find_slow(m);
 	slow = partset_without(partset_common(slow, &m->ownership.serves), &pr->active);
 	PARTSET_EACH (p, &slow) {
 		if (is_needed_for(m, p))
@@ -143,14 +151,12 @@ static bool election_needs_workers(const struct mesh *m)
 
 /* ---- a primary that waits ---- */
 
-static bool has_lagging_peer(const struct mesh *m)
+static bool is_lagging(const struct peer_link *l, const struct worker_channel *channels,
+		       unsigned shards)
 {
-	for (unsigned shard = 0; shard < m->self.shards; shard++) {
-		const uint64_t end = load_acquire(&m->channel[shard].page->replica.committed_own);
-		for (unsigned i = 0; i < m->links; i++) {
-			if (m->link[i]->ack.acked[shard] < end)
-				return true;
-		}
+	for (unsigned i = 0; i < shards; i++) {
+		if (l->ack.acked[i] < load_acquire(&channels[i].page->replica.committed_own))
+			return true;
 	}
 	return false;
 }
@@ -160,8 +166,12 @@ static bool awaits_peers(const struct mesh *m)
 	const struct primary *pr = &m->primary;
 	const struct consensus *c = m->consensus;
 	const bool is_stopping = pr->host.is_stopping || pr->host.wants_to_stop;
-	if (pr->handover.stage == HANDOVER_FENCED || (is_stopping && has_lagging_peer(m)))
+	if (pr->handover.stage == HANDOVER_FENCED)
 		return true;
+	for (unsigned i = 0; i < m->links && is_stopping; i++) {
+		if (is_lagging(m->link[i], m->channel, m->self.shards))
+			return true;
+	}
 	/* In strong mode a commit needs the workers of a majority. */
 	if (c != NULL && c->role == ROLE_PRIMARY &&
 	    (c->log.committed == 0 || elapsed_us(m, c->settled_us) > SILENCE_US))
@@ -172,22 +182,25 @@ static bool awaits_peers(const struct mesh *m)
 	       ((is_stopping || pr->health_failure != NULL) && !handover_is_possible(m));
 }
 
-void busy_review(struct mesh *m)
+void busy_review(struct busy *b, const struct mesh *m)
 {
-	struct primary *pr = &m->primary;
 	if (!awaits_peers(m))
-		pr->awaiting_us = 0;
-	else if (pr->awaiting_us == 0)
-		pr->awaiting_us = m->now.mono_us;
-	pr->stance.awaits_workers =
-		pr->awaiting_us != 0 && elapsed_us(m, pr->awaiting_us) > SLOW_US;
-	pr->needs_workers = election_needs_workers(m);
+		b->awaiting_us = 0;
+	else if (b->awaiting_us == 0)
+		b->awaiting_us = m->now.mono_us;
+	b->needs_workers = election_needs_workers(m);
 	for (unsigned i = 0; i < m->links; i++)
-		pr->needs_workers |= quorum_is_informed_by(m, m->link[i]) &&
-				     m->link[i]->primary.stance.awaits_workers;
+		b->needs_workers |= quorum_is_informed_by(m, m->link[i]) &&
+				    m->link[i]->primary.stance.awaits_workers;
+}
+
+bool busy_awaits_peers(const struct busy *b, uint64_t now_us)
+{
+	BH_ASSERT(b->awaiting_us <= now_us);
+	return b->awaiting_us != 0 && now_us - b->awaiting_us > SLOW_US;
 }
 
 bool mesh_needs_workers(const struct mesh *m)
 {
-	return m->primary.is_on && m->primary.needs_workers;
+	return m->primary.is_on && m->primary.busy.needs_workers;
 }

@@ -182,7 +182,7 @@ static struct partset find_ready(const struct mesh *m)
 	const struct primary *pr = &m->primary;
 	const struct partset none = { 0 };
 	/* Clients would wait for a busy shard, while another node could serve them. */
-	struct partset ready = partset_without(m->ownership.serves, &pr->busy);
+	struct partset ready = partset_without(m->ownership.serves, &pr->busy.partitions);
 	/* It would get no lease. */
 	if (!pr->has_quorum)
 		return none;
@@ -241,7 +241,7 @@ void election_assess(struct mesh *m)
 	pr->health_failure = find_health_failure(m);
 	priority_announce(m);
 	unmerged_assess(m);
-	pr->busy = partset_without(busy_partitions(m), &pr->active);
+	busy_assess(&pr->busy, m->channel, m->self.shards, &pr->active, m->now.mono_us);
 	pr->stance.ready = find_ready(m);
 	pr->followed = find_followed(m);
 }

@@ -84,8 +84,8 @@ static unsigned for_health_failure(const struct mesh *m, unsigned p)
 			    !election_was_named_within(m, MERGE_US) &&
 			    (unmerged_blocker(m, p) != NULL || election_lacks_parts(m));
 	/* A command that cannot be cancelled keeps it from beginning to lead. */
-	bool is_busy =
-		partset_has(&m->primary.busy, p) && !election_was_named_within(m, HANDOVER_US);
+	bool is_busy = partset_has(&m->primary.busy.partitions, p) &&
+		       !election_was_named_within(m, HANDOVER_US);
 	if (m->primary.health_failure == NULL && !lacks_copy && !lacks_writes && !is_busy)
 		return 0;
 	return best_successor(m, p);

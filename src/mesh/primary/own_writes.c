@@ -75,13 +75,13 @@ static struct partset find_unsettled(const struct mesh *m)
 	return pr->stance.is_cluster || partset_is_empty(&unsettled) ? unsettled : partset_all();
 }
 
-void own_writes_review(struct mesh *m)
+bool own_writes_review(struct own_writes *own, const struct mesh *m)
 {
-	struct own_writes *own = &m->primary.own;
 	const struct partset unsettled = find_unsettled(m);
-	m->acked_version += !partset_equals(&unsettled, &own->unsettled);
+	const bool has_changed = !partset_equals(&unsettled, &own->unsettled);
 	own->unsettled = unsettled;
 	own->lost = partset_common(own->lost, &unsettled);
+	return has_changed;
 }
 
 /* ---- lost writes ---- */
@@ -97,13 +97,14 @@ static uint64_t find_kept_us(const struct shard_samples *samples, const uint64_t
 	return kept_us;
 }
 
-static void find_losses(struct mesh *m, const struct peer_link *l)
+static bool find_losses(struct own_writes *own, const struct mesh_partition *partitions,
+			const struct link_report *report)
 {
-	struct own_writes *own = &m->primary.own;
+	bool has_found = false;
 	const struct partset open = partset_without(own->unsettled, &own->lost);
 	PARTSET_EACH (p, &open) {
-		const struct mesh_partition *part = &m->partition[p];
-		const struct vector *history = stored_get(&l->report.latest[p]);
+		const struct mesh_partition *part = &partitions[p];
+		const struct vector *history = stored_get(&report->latest[p]);
 		if (part->own_last == 0 || !vector_has_diverged(stored_get(&part->fed), history) ||
 		    vector_covers(history, part->own_last))
 			continue;
@@ -111,8 +112,9 @@ static void find_losses(struct mesh *m, const struct peer_link *l)
 			find_kept_us(&own->samples[part->channel->shard], own->stamps[p], history);
 		partset_add(&own->lost, p);
 		partset_add(&own->unpublished, p);
-		m->acked_version++;
+		has_found = true;
 	}
+	return has_found;
 }
 
 /* ---- samples ---- */
@@ -128,9 +130,9 @@ static bool is_acknowledged(const struct mesh *m, unsigned shard, uint64_t posit
 
 /* The older sample goes only when a peer has the newer one, so that a successor is likely to have
  * one of the two. The step's time was read before the backlog's end. */
-static void take_sample(struct mesh *m, const struct worker_channel *channel)
+static void take_sample(struct own_writes *own, const struct mesh *m,
+			const struct worker_channel *channel)
 {
-	struct own_writes *own = &m->primary.own;
 	struct shard_samples *samples = &own->samples[channel->shard];
 	const uint64_t end = load_acquire(&channel->page->replica.committed_own);
 	if (!channel->is_ready || channel->scanned < end)
@@ -145,16 +147,18 @@ static void take_sample(struct mesh *m, const struct worker_channel *channel)
 			own->stamps[p][samples->newer] = m->partition[p].own_last;
 	}
 	samples->taken_us[samples->newer] = m->now.mono_us;
+	BH_ASSERT(samples->taken_us[!samples->newer] <= m->now.mono_us);
 }
 
-void own_writes_step(struct mesh *m)
+bool own_writes_step(struct own_writes *own, const struct mesh *m)
 {
-	const struct primary *pr = &m->primary;
-	if (!pr->is_on || m->consensus != NULL)
-		return;
-	for (unsigned i = 0; i < m->links && !partset_is_empty(&pr->own.unsettled); i++)
-		find_losses(m, m->link[i]);
-	for (unsigned i = 0; i < m->self.shards && pr->stance.is_cluster; i++)
-		take_sample(m, &m->channel[i]);
-	BH_ASSERT(partset_includes(&pr->own.unsettled, &pr->own.lost));
+	bool has_lost = false;
+	if (!m->primary.is_on || m->consensus != NULL)
+		return false;
+	for (unsigned i = 0; i < m->links && !partset_is_empty(&own->unsettled); i++)
+		has_lost |= find_losses(own, m->partition, &m->link[i]->report);
+	for (unsigned i = 0; i < m->self.shards && m->primary.stance.is_cluster; i++)
+		take_sample(own, m, &m->channel[i]);
+	BH_ASSERT(partset_includes(&own->unsettled, &own->lost));
+	return has_lost;
 }

@@ -3,9 +3,11 @@
 
 #include "state/mesh.h"
 
+/* Both return true if the counts of WAIT may have changed. */
+
 /* After the records or the peers' announcements may have changed. */
-void own_writes_review(struct mesh *m);
+bool own_writes_review(struct own_writes *own, const struct mesh *m);
 /* With every step. */
-void own_writes_step(struct mesh *m);
+bool own_writes_step(struct own_writes *own, const struct mesh *m);
 
 #endif

@@ -162,7 +162,8 @@ static void lead(struct mesh *m)
 		pr->unwritten_us = 0;
 	else if (pr->unwritten_us == 0)
 		pr->unwritten_us = m->now.mono_us;
-	busy_review(m);
+	busy_review(&pr->busy, m);
+	pr->stance.awaits_workers = busy_awaits_peers(&pr->busy, m->now.mono_us);
 }
 
 /* Runs before the routes and the announcement leave. After a panic, the lease stops the workers. */
@@ -174,7 +175,8 @@ static void assert_invariants(const struct mesh *m)
 	BH_ASSERT(pr->switching_us != 0 || partset_includes(&pr->active, &pr->writable) ||
 		  FAULT_BREAKS("primary.step_down"));
 	BH_ASSERT(partset_includes(&pr->stance.writing, &pr->writable));
-	const struct partset ready_but_busy = partset_common(pr->stance.ready, &pr->busy);
+	const struct partset ready_but_busy =
+		partset_common(pr->stance.ready, &pr->busy.partitions);
 	BH_ASSERT(partset_is_empty(&ready_but_busy));
 	BH_ASSERT(pr->lease_us <= m->now.mono_us + LEASE_US);
 	if (m->consensus != NULL)
@@ -204,7 +206,7 @@ static void review(struct mesh *m)
 		lead(m);
 		assert_invariants(m);
 	}
-	own_writes_review(m);
+	m->acked_version += own_writes_review(&pr->own, m);
 	announce_update(m);
 	if (m->ownership.is_enabled && !m->routing.is_current)
 		routes_tick(m);
@@ -217,12 +219,12 @@ static void review(struct mesh *m)
 
 void primary_step(struct mesh *m, bool is_tick)
 {
-	const struct primary *pr = &m->primary;
+	struct primary *pr = &m->primary;
 	if (is_tick && m->consensus == NULL)
 		mode_tick(m);
 	if (pr->host.awaits_acks || !is_settled(pr))
 		ack_hasten(m);
 	if (pr->is_due || (is_tick && pr->is_on) || !is_settled(pr))
 		review(m);
-	own_writes_step(m);
+	m->acked_version += own_writes_step(&pr->own, m);
 }

@@ -100,6 +100,13 @@ struct own_writes {
 	uint64_t stamps[BH_PARTITIONS][2];
 };
 
+/* busy.c */
+struct busy {
+	struct partset partitions; /* not active, and their worker does not answer */
+	uint64_t awaiting_us;      /* since when this node waits for its peers; or 0 */
+	bool needs_workers;
+};
+
 struct primary {
 	unsigned quorum_setting;
 	struct mesh_preferences preferences; /* the settings; those in the stance are in force */
@@ -129,6 +136,7 @@ struct primary {
 	struct leadership_record previous[BH_PARTITIONS];
 	uint64_t revoked_us;
 	struct own_writes own;
+	struct busy busy;
 	struct handover handover;
 	enum handover_kind handover_kind; /* as in the routes */
 
@@ -148,11 +156,6 @@ struct primary {
 	uint64_t wal_good_us, shards_good_us;
 	uint64_t named_us;     /* when a new record last named this node; 0: not in this process */
 	uint64_t unwritten_us; /* since when some peer that is named takes no writes; or 0 */
-
-	/* busy.c */
-	struct partset busy;  /* not active, and their worker does not answer */
-	uint64_t awaiting_us; /* since when this node waits for its peers; or 0 */
-	bool needs_workers;
 
 	/* `cluster failover` */
 	struct partset goal;
