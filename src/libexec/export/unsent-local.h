@@ -32,6 +32,7 @@ struct unsent_part {
 	uint64_t key, shards; /* as in struct wal_view */
 	uint64_t bytes;
 	uint32_t first_db, last_db;
+	bool is_whole; /* a frame that this node's clients wrote on one shard */
 };
 
 /* `parts` has those of one shard after the other, each in the order of its WAL. Those of shard i

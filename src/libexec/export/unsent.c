@@ -28,6 +28,7 @@
 #include "bulkhead/effect/effect.h"
 #include "bulkhead/ipc/unsent.h"
 #include "bulkhead/mesh/unsent.h"
+#include "bulkhead/store/arena.h"
 #include "bulkhead/store/replicated.h"
 #include "bulkhead/store/tx.h"
 #include "bulkhead/store/upkeep.h"
@@ -68,6 +69,7 @@ static struct {
 /* The reading of one shard. */
 struct scan {
 	const struct source *source;
+	unsigned node_id;
 	struct tracked_key *tracked, **buckets;
 	uint64_t tracked_bytes;
 	struct copy *copy; /* of their values; NULL if there are none */
@@ -203,6 +205,7 @@ static void read_files(struct scan *s, copy_scan_fn *of_checkpoint, wal_frame_fn
 	struct wal_end end;
 	copy_begin(&empty, COPY_OF_SCAN, source_bytes(source));
 	copy_scan_checkpoint(&empty, source, of_checkpoint, s);
+	s->node_id = empty.sh.arena->root->member.node_id;
 	copy_end(&empty);
 	wal_read_segments(&source->files, &source->index, 0, source->limit, of_frame, s, &end);
 	source_check_end(source, &end, NULL);
@@ -399,6 +402,8 @@ static bool translate_frame(void *arg, const struct wal_view *frame)
 	struct wire in = effects_of(frame);
 	part_begin(s, frame->key, frame->shards);
 	for (struct effect e; next_effect(&in, &e);) {
+		if (e.kind == EFFECT_MEMBERSHIP)
+			s->node_id = (unsigned)e.count;
 		note_replacement(&e, with_span);
 		if (is_unsent(&e, with_span))
 			put_write(s, &e);
@@ -407,6 +412,7 @@ static bool translate_frame(void *arg, const struct wal_view *frame)
 	for (; s->changed != NULL; s->changed = s->changed->next_changed)
 		s->changed->form = put_value(s, s->changed, SMALL_VALUE_BYTES) ? AS_COMMANDS
 									       : AS_DEFERRED_VALUE;
+	s->part.is_whole = frame->shards == 0 && stamp_node(s->part.stamp) == s->node_id;
 	part_end(s);
 	return true;
 }

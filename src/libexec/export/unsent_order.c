@@ -1,6 +1,6 @@
 /* Merges the shards' parts by their stamps. The parts of a cross-shard transaction have the same key
  * (log/frame.h), and keys rise in every WAL. On a replica, which got a transaction partition by
- * partition, its parts have the same stamp.
+ * partition, its parts have the same stamp. So have the values that stand for one in a checkpoint.
  *
  * Invariant: each shard's parts keep their order.
  */
@@ -53,21 +53,22 @@ static bool must_wait(const struct merger *m, const struct unsent_part *part)
 }
 
 /* Returns NULL at the end: the part with the lowest key never waits. */
-static const struct unsent_part *find_oldest(const struct merger *m)
+static struct queue *find_oldest(struct merger *m)
 {
-	const struct unsent_part *oldest = NULL;
-	for (const struct queue *q = m->queue; q < m->queue + m->shards; q++) {
-		if (!is_empty(q) && (oldest == NULL || q->first.stamp < oldest->stamp) &&
+	struct queue *oldest = NULL;
+	for (struct queue *q = m->queue; q < m->queue + m->shards; q++) {
+		if (!is_empty(q) && (oldest == NULL || q->first.stamp < oldest->first.stamp) &&
 		    !must_wait(m, &q->first))
-			oldest = &q->first;
+			oldest = q;
 	}
 	return oldest;
 }
 
 static bool is_same_transaction(const struct unsent_part *a, const struct unsent_part *b)
 {
-	return a->shards != 0 || b->shards != 0 ? a->shards == b->shards && a->key == b->key
-						: a->stamp == b->stamp;
+	if (a->shards != 0 || b->shards != 0)
+		return a->shards == b->shards && a->key == b->key;
+	return a->stamp == b->stamp && !a->is_whole && !b->is_whole;
 }
 
 static void write_bytes(int fd, const void *bytes, size_t len)
@@ -99,8 +100,20 @@ static void put_word(struct buf *out, const char *command)
 	resp_write_bulk_str(out, command);
 }
 
-static void put_transaction(struct merger *m, struct unsent_part oldest)
+/* Moves the queue's first part to the file. `db` is the selected database. */
+static void put_part(struct merger *m, struct queue *q, unsigned *db)
 {
+	const char *commands = q->at + sizeof(q->first);
+	if (q->first.first_db != *db)
+		commands_of_select(q->first.first_db, &m->out);
+	put_commands(m, commands, q->first.bytes);
+	*db = q->first.last_db;
+	seek(q, commands + q->first.bytes);
+}
+
+static void put_transaction(struct merger *m, struct queue *from)
+{
+	const struct unsent_part oldest = from->first;
 	char time[sizeof(UNSENT_TIME_PREFIX "18446744073709551615")];
 	unsigned db = oldest.first_db;
 	snprintf(time, sizeof(time), UNSENT_TIME_PREFIX "%" PRIu64, tx_stamp_ms(oldest.stamp));
@@ -109,15 +122,11 @@ static void put_transaction(struct merger *m, struct unsent_part oldest)
 	resp_write_array_head(&m->out, 2);
 	resp_write_bulk_str(&m->out, "ECHO");
 	resp_write_bulk_str(&m->out, time);
+	if (oldest.is_whole)
+		put_part(m, from, &db);
 	for (struct queue *q = m->queue; q < m->queue + m->shards; q++) {
-		while (!is_empty(q) && is_same_transaction(&q->first, &oldest)) {
-			const char *commands = q->at + sizeof(q->first);
-			if (q->first.first_db != db)
-				commands_of_select(q->first.first_db, &m->out);
-			put_commands(m, commands, q->first.bytes);
-			db = q->first.last_db;
-			seek(q, commands + q->first.bytes);
-		}
+		while (!is_empty(q) && is_same_transaction(&q->first, &oldest))
+			put_part(m, q, &db);
 	}
 	put_word(&m->out, "EXEC");
 }
@@ -132,8 +141,8 @@ void unsent_write_in_order(int fd, struct slice parts, const size_t *ends, unsig
 		m.queue[i].end = base + ends[i];
 		seek(&m.queue[i], base + (i > 0 ? ends[i - 1] : 0));
 	}
-	for (const struct unsent_part *oldest; (oldest = find_oldest(&m)) != NULL;)
-		put_transaction(&m, *oldest);
+	for (struct queue *oldest; (oldest = find_oldest(&m)) != NULL;)
+		put_transaction(&m, oldest);
 	flush(&m);
 	buf_free(&m.out);
 }
