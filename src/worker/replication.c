@@ -213,16 +213,30 @@ static void send_answers(struct worker *w)
 	}
 }
 
+/* A replica with its primary's limits must have room for its primary's data. That matters more than
+ * its backlog, which spares a third node a state sync only if the primary fails. */
+static void give_up_backlog(struct worker *w)
+{
+	const unsigned end = partition_first(w->index + 1, w->shards);
+	for (unsigned p = partition_first(w->index, w->shards); p < end; p++) {
+		if (!shard_is_fenced(&w->shard, p))
+			return;
+	}
+	if (!cluster_mode(&w->settings).has_consensus)
+		backlog_drop(&w->shard, w->page->replica.committed);
+}
+
 /* Merges may exceed maxmemory, which evicts or refuses clients; they wait at the hard limits. */
 static enum refusal pressure(struct worker *w, uint64_t bytes)
 {
 	(void)upkeep_make_room(w);
 	if (log_words_refusal(&w->page->log) != 0)
 		return REFUSAL_DISK;
-	if (w->is_full || !memory_allows(&w->shard, bytes) ||
-	    !arena_has_room(&w->shard, upkeep_arena_reserve(w)))
+	if (w->is_full || !memory_allows(&w->shard, bytes)) {
+		give_up_backlog(w);
 		return REFUSAL_MEMORY;
-	return REFUSAL_NONE;
+	}
+	return arena_has_room(&w->shard, upkeep_arena_reserve(w)) ? REFUSAL_NONE : REFUSAL_MEMORY;
 }
 
 /* Handles the whole requests that were read. Returns false if one is malformed. */

@@ -337,18 +337,27 @@ static enum refusal replace_with_permit(struct replica *r, unsigned partition, s
 	return refusal;
 }
 
-/* An adoption frees the old data, so it is the way out of a shortage. */
+static bool is_shrinking_diff(const struct replica *r, unsigned partition, uint64_t id)
+{
+	const struct comparison *c = compare_find(r, partition, id, DIFF_HELD);
+	return c != NULL && compare_growth(r, c) < 0;
+}
+
+/* An adoption frees the old data, so it is the way out of a shortage. So is a diff that shrinks the
+ * partition. */
 enum refusal receiver_foresee(const struct replica *r, struct slice state, enum refusal pressure)
 {
 	struct wire in = wire_of(state);
 	struct vector theirs;
 	const unsigned partition = wire_u8(&in);
 	const struct receiver *c = r->receivers[partition];
-	if (!replaces(r, partition) || !wire_vector(&in, &theirs) || in.left != sizeof(uint64_t))
+	if (!wire_vector(&in, &theirs) || in.left != sizeof(uint64_t))
 		return pressure;
-	if (c == NULL || c->stage != COPY_READY || c->id != wire_u64(&in))
-		return REFUSAL_GAP;
-	return pressure == REFUSAL_MEMORY ? REFUSAL_NONE : pressure;
+	const uint64_t id = wire_u64(&in);
+	const enum refusal without_memory = pressure == REFUSAL_MEMORY ? REFUSAL_NONE : pressure;
+	if (!replaces(r, partition))
+		return is_shrinking_diff(r, partition, id) ? without_memory : pressure;
+	return c != NULL && c->stage == COPY_READY && c->id == id ? without_memory : REFUSAL_GAP;
 }
 
 enum refusal receiver_merge_state(struct replica *r, struct slice state)

@@ -210,7 +210,8 @@ static void shed(struct mesh *m, struct peer_link *l)
 	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
 		const struct repair *repair = &m->partition[p].repair;
 		bool is_hopeless = partset_has(&l->inbox.stuck, p) || partset_has(&m->paused, p) ||
-				   partset_has(&l->repair.needs_state, p);
+				   partset_has(&l->repair.needs_state, p) ||
+				   divergence_has(&m->divergence, p);
 		bool is_replayed = repair->source == l && (repair->stage == REPAIR_REPLAY ||
 							   repair->stage == REPAIR_REPLAYED);
 		if (fifo_len(&l->inbox.held[p]) <= repair->hold_bytes ||
