@@ -36,6 +36,7 @@ src_ctl_libctl_a_SOURCES = \
 	src/ctl/import/import_tls.c \
 	src/ctl/login.c \
 	src/ctl/losses.c \
+	src/ctl/members.c \
 	src/ctl/options.c \
 	src/ctl/program.c \
 	src/ctl/replay.c \

@@ -5,6 +5,7 @@ import pytest
 
 import cluster
 import harness
+from certificates import Authority
 from harness import await_event
 from support.failover import ask, await_spread, call, connection, owner_of, primary_of, try_call
 from support.health import condition_details
@@ -100,6 +101,48 @@ def test_a_file_that_was_cut_short_runs_no_part_of_a_transaction(make_cluster, t
     path.write_bytes(whole + part)
     assert replay(node, str(path)) == 65 and path.read_bytes() == harness.resp("SELECT", 0) + part
     assert node.client().mget("a", "b") == ["1", None]
+
+
+def test_a_replay_reaches_a_primary_that_needs_tls_and_a_password(make_mesh, tmp_path, monkeypatch):
+    mesh = make_mesh([1, 1], start=False, writers="primary", tls_replication="yes", **Authority(tmp_path / "ca").settings())
+    for node in mesh:
+        node.settings["tls_port"] = harness.free_port()
+    primary = primary_of(mesh.start())
+    replica, = (node for node in mesh if node is not primary)
+    path = tmp_path / "1.resp"
+    path.write_bytes(harness.resp("SET", "order", "paid"))
+    with connection(primary.port) as link:
+        assert ask(link, "CONFIG", "SET", "requirepass", "secret") == "OK"
+        assert replay(replica, str(path)) != 0 and path.exists()
+        monkeypatch.setenv("BULKHEAD_PASSWORD", "secret")
+        assert replay(replica, str(path)) == 0 and ask(link, "GET", "order") == "paid"
+        assert ask(link, "CONFIG", "SET", "requirepass", "") == "OK"
+    assert primary.redis.info("stats")["tls_handshakes"] > 0
+
+
+def test_unrelated_writes_of_two_shards_are_separate_transactions(make_mesh):
+    """Their stamps are equal, since the shards' clocks run alike."""
+    f = Failover(make_mesh, shards=(2, 2))
+    writes = [("SET", key, 1) for pair in zip(f.old.keys_on(0, 20), f.old.keys_on(1, 20)) for key in pair]
+    run(f.old, *writes)
+    f.heal()
+    assert sorted(saved(f.old)) == sorted([f"SET {key} 1"] for _, key, _ in writes)
+
+
+def test_only_the_primary_removes_the_metadata_of_counters(make_mesh):
+    def deltas_made(node):
+        return node.redis.info("replication")["deltas_made"]
+    mesh = make_mesh([1, 1], writers="primary")
+    old = primary_of(mesh)
+    new, = (node for node in mesh if node is not old)
+    run(old, *(("ZINCRBY", "board", 1, i) for i in range(10)))
+    await_event("the handover succeeds", lambda: old.ctl("cluster", "failover", check=False).returncode == 0, every=0.1)
+    assert primary_of(mesh) is new
+    before = {node: deltas_made(node) for node in (old, new)}
+    run(new, ("ZREM", "board", *range(1, 10)))
+    await_event("the primary removes it", lambda: deltas_made(new) > before[new] + 1, every=0.05)
+    converged(mesh, new)
+    assert deltas_made(old) == before[old]
 
 
 def test_nothing_is_dropped_before_the_links_are_durable(make_mesh):

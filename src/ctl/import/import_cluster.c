@@ -15,7 +15,6 @@
 #include "import/import_cluster.h"
 
 #include <inttypes.h>
-#include <limits.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -180,64 +179,21 @@ bool import_cluster_has_other_writes(const struct import *im)
 
 /* ---- the start and the end ---- */
 
-static bool is_set(struct client *server, const char *name)
-{
-	char value[8];
-
-	return strcmp(client_setting(server, name, value, sizeof(value)), "yes") == 0;
-}
-
-/* Members are reached with the certificates of the node on this host. */
-static void open_tls(struct import *im)
-{
-	static const char *const names[CREDENTIAL__COUNT] = {
-		[CREDENTIAL_CERT] = "tls-cert-file",
-		[CREDENTIAL_KEY] = "tls-key-file",
-		[CREDENTIAL_CLIENT_CERT] = "tls-client-cert-file",
-		[CREDENTIAL_CLIENT_KEY] = "tls-client-key-file",
-		[CREDENTIAL_CA] = "tls-ca-cert-file",
-		[CREDENTIAL_CA_DIR] = "tls-ca-cert-dir",
-	};
-	static char paths[CREDENTIAL__COUNT][PATH_MAX];
-	struct import_cluster *c = im->cluster;
-	const int dir = control_open_directory(im->place);
-	char value[PATH_MAX / 2];
-
-	for (int kind = 0; kind < CREDENTIAL__COUNT; kind++) {
-		if (!names[kind] ||
-		    !client_setting(im->server, names[kind], value, sizeof(value))[0])
-			continue;
-		if (value[0] == '/')
-			snprintf(paths[kind], PATH_MAX, "%s", value);
-		else
-			snprintf(paths[kind], PATH_MAX, "/proc/self/fd/%d/%s", dir, value);
-		c->tls.paths[kind] = paths[kind];
-	}
-	c->tls.accepts_any_name = c->tls.paths[CREDENTIAL_CA] || c->tls.paths[CREDENTIAL_CA_DIR];
-	c->prefers_tls = is_set(im->server, "tls-replication") || is_set(im->server, "tls-cluster");
-	snprintf(c->tls_error, sizeof(c->tls_error),
-		 "it needs TLS, and this node has no certificate");
-	if (c->tls.paths[CREDENTIAL_CERT])
-		(void)import_tls_open(&c->tls, c->tls_error);
-	if (dir >= 0)
-		close(dir);
-}
-
 bool import_cluster_begin(struct import *im)
 {
 	struct import_cluster *c = mem_calloc(1, sizeof(*c));
 
 	snprintf(c->token, sizeof(c->token), "%d", IMPORT_NO_LEASE);
-	snprintf(c->node[0].address, sizeof(c->node[0].address), "%s", im->address);
+	snprintf(c->node[0].address.text, sizeof(c->node[0].address.text), "%s", im->address);
 	im->cluster = c;
-	open_tls(im);
+	members_open(&c->access, im->place, im->server);
 	if (import_cluster_renew(c, im->server) && c->count > 0)
 		return import_cluster_reconnect(im) ||
 		       import_fail(im, EX_UNAVAILABLE, "%s", im->server->failure);
 	if (strcmp(c->error, ERR_IMPORT_NO_PRIMARY) != 0)
 		fprintf(stderr, "warning: a change of the primary would end this import: %s\n",
 			c->error);
-	tls_context_destroy(c->tls.context);
+	members_close(&c->access);
 	mem_free(c);
 	im->cluster = NULL;
 	return true;

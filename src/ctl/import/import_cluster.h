@@ -7,6 +7,7 @@
 #include "bulkhead/mesh/table.h"
 #include "bulkhead/store/keyspace.h"
 #include "import/import-local.h"
+#include "members.h"
 
 enum { RENEW_MS = 1000, ANSWER_MS = 3000 };
 
@@ -14,8 +15,7 @@ enum { RENEW_MS = 1000, ANSWER_MS = 3000 };
 
 struct cluster_node {
 	unsigned id;
-	char address[300]; /* empty: not known */
-	bool uses_tls;
+	struct member_address address;
 	/* import_partitions.c */
 	struct client *link; /* NULL: none */
 	uint64_t db;         /* selected on it */
@@ -34,8 +34,7 @@ struct import_cluster {
 	char token[24];
 	struct cluster_node node[MEMBERS_MAX + 1]; /* the one on this host comes first */
 	unsigned count, next_asked;
-	struct import_tls tls;
-	bool prefers_tls;
+	struct member_access access;
 	struct leader used, latest;
 	struct client *watch;
 	struct cluster_node *watched;
@@ -44,7 +43,7 @@ struct import_cluster {
 	bool holds_writes; /* every renewal asks for that */
 	bool is_flushing;  /* a new primary that reports other writes must not get the flush */
 	unsigned deposed_looks;
-	char error[TLS_ERROR_MAX], tls_error[TLS_ERROR_MAX];
+	char error[TLS_ERROR_MAX];
 	/* Each partition has its own primary. `latest` is then any member that knows of one. */
 	bool is_partitioned;
 	struct leader leader[BH_PARTITIONS];       /* the newest that any member has named */

@@ -41,14 +41,9 @@ static void take_member(struct import_cluster *c, const json_t *member)
 {
 	struct cluster_node *n = find_node(c, number(member, "id"));
 	const char *host = json_string_value(json_object_get(member, "host"));
-	const uint64_t port = number(member, "port"), tls_port = number(member, "tls_port");
 
-	if (!n || n == c->node || !host || !host[0])
-		return;
-	n->uses_tls = tls_port != 0 && (port == 0 || c->prefers_tls);
-	snprintf(n->address, sizeof(n->address),
-		 strchr(host, ':') ? "[%s]:%" PRIu64 : "%s:%" PRIu64, host,
-		 n->uses_tls ? tls_port : port);
+	if (n && n != c->node && host && host[0])
+		n->address = members_address(&c->access, host, member);
 }
 
 static struct leader read_leader(struct import_cluster *c, const json_t *record)
@@ -138,26 +133,12 @@ bool import_cluster_renew(struct import_cluster *c, struct client *member)
 
 struct client *import_cluster_connect(struct import *im, const struct cluster_node *n)
 {
-	static const struct import_tls plain;
 	struct import_cluster *c = im->cluster;
-	struct tls_session *tls;
+	struct client *member = n->address.text[0] ? members_login(&c->access, &n->address,
+								   &im->losses, ANSWER_MS, c->error)
+						   : NULL;
 
-	if (n->uses_tls && !c->tls.context) {
-		memcpy(c->error, c->tls_error, sizeof(c->error));
-		return NULL;
-	}
-	const int fd = n->address[0]
-			       ? import_tls_connect(n->uses_tls ? &c->tls : &plain, n->address,
-						    &tls, c->error, sizeof(c->error))
-			       : -1;
-	if (fd < 0)
-		return NULL;
-	struct client *member = client_adopt(fd, &im->losses);
-
-	member->tls = tls;
-	member->timeout_ms = ANSWER_MS;
-	if (login_authenticate(member, im->place->user, c->error, sizeof(c->error)) == 0 &&
-	    import_cluster_renew(c, member))
+	if (!member || import_cluster_renew(c, member))
 		return member;
 	client_close(member);
 	return NULL;

@@ -15,9 +15,10 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/resp/writer.h"
 #include "login.h"
+#include "members.h"
 #include "unsent/unsent-local.h"
 
-enum { TIMEOUT_MS = 60000, ADDRESS_MAX = 300, REDIRECTS_MAX = 5 };
+enum { TIMEOUT_MS = 60000, REDIRECTS_MAX = 5 };
 /* In the files of release 0.4.0, such a key collects a value that then replaces another key's. */
 #define PIECES_SUFFIX ":bulkhead:unsent"
 #define ELSEWHERE "copy the file to the primary, and run `" WHO " replay PATH` there"
@@ -30,12 +31,13 @@ struct key_state {
 
 struct server {
 	struct server *next;
-	char address[ADDRESS_MAX];
+	struct member_address address;
 	struct client *client; /* NULL: it cannot be reached */
 };
 
 static struct {
-	const char *user;
+	struct member_access access;
+	json_t *view; /* the reply to CRDT.IMPORT, with the members' ports; or NULL */
 	bool overwrites;
 	struct losses losses;
 	struct server *servers, *current;
@@ -45,36 +47,50 @@ static struct {
 
 /* ---- servers ---- */
 
-static struct server *find_server(const char *address)
+static struct server *find_server(const struct member_address *address)
 {
-	char error[256];
+	char error[TLS_ERROR_MAX];
 	struct server *s = replay.servers;
-	int code;
 
-	while (s != NULL && strcmp(s->address, address) != 0)
+	while (s != NULL && strcmp(s->address.text, address->text) != 0)
 		s = s->next;
 	if (s != NULL)
 		return s;
 	s = mem_calloc(1, sizeof(*s));
-	s->next = replay.servers;
+	*s = (struct server){ .next = replay.servers, .address = *address };
 	replay.servers = s;
-	snprintf(s->address, sizeof(s->address), "%s", address);
-	s->client = login(address, replay.user, &replay.losses, &code, error, sizeof(error));
-	if (s->client != NULL)
-		s->client->timeout_ms = TIMEOUT_MS;
-	else
+	s->client = members_login(&replay.access, address, &replay.losses, TIMEOUT_MS, error);
+	if (s->client == NULL)
 		fprintf(stderr, WHO ": %s\n", error);
 	return s;
 }
 
-static struct server *find_server_at(const char *host, size_t host_len, uint64_t port)
+static bool has_port(const json_t *member, const char *name, uint64_t port)
 {
-	char address[ADDRESS_MAX];
+	return (uint64_t)json_integer_value(json_object_get(member, name)) == port;
+}
 
-	snprintf(address, sizeof(address),
-		 memchr(host, ':', host_len) != NULL ? "[%.*s]:%" PRIu64 : "%.*s:%" PRIu64,
-		 (int)host_len, host, port);
-	return find_server(address);
+/* INFO and MOVED do not say whether a port has TLS. MOVED may also have another name for the host. */
+static struct server *find_server_at(const char *name, size_t name_len, uint64_t port)
+{
+	const json_t *members = json_object_get(replay.view, "members");
+	json_t *plain = json_pack("{sI}", "port", (json_int_t)port);
+	const json_t *found = plain;
+	char host[MEMBER_ADDRESS_MAX];
+
+	snprintf(host, sizeof(host), "%.*s", (int)name_len, name);
+	for (size_t i = 0; i < json_array_size(members); i++) {
+		const json_t *member = json_array_get(members, i);
+		const char *its_host = json_string_value(json_object_get(member, "host"));
+
+		if ((has_port(member, "port", port) || has_port(member, "tls_port", port)) &&
+		    (found == plain || (its_host != NULL && strcmp(its_host, host) == 0)))
+			found = member;
+	}
+	const struct member_address address = members_address(&replay.access, host, found);
+
+	json_decref(plain);
+	return find_server(&address);
 }
 
 /* In cluster mode the servers name each key's primary instead. */
@@ -94,19 +110,41 @@ static struct server *find_primary(struct server *local)
 	return find_server_at(host, strcspn(host, "\r"), port);
 }
 
+/* CRDT.IMPORT lets a connection write where an import has reserved the keys, so the replay must
+ * not use this one. */
+static void learn_members(const struct control_place *place, const char *address)
+{
+	char error[TLS_ERROR_MAX];
+	struct resp_head head;
+	int code;
+	struct client *c = login(address, place->user, &replay.losses, &code, error, sizeof(error));
+
+	if (c == NULL) {
+		fprintf(stderr, WHO ": %s\n", error);
+		exit(code);
+	}
+	members_open(&replay.access, place, c);
+	const struct buf *reply = client_call(c, "CRDT.IMPORT 0");
+
+	if (reply != NULL && resp_read_head(reply->data, reply->len, &head) == RESP_READ_DONE &&
+	    head.type == '$' && head.value > 0)
+		replay.view = json_loadb(reply->data + head.bytes, (size_t)head.value, 0, NULL);
+	client_close(c);
+}
+
 void unsent_replay_begin(const struct control_place *place, bool overwrites)
 {
-	char address[LOGIN_ADDRESS_MAX];
+	struct member_address local = { 0 };
 
-	replay.user = place->user;
 	replay.overwrites = overwrites;
-	login_find_address(place, WHO, address);
-	replay.current = find_server(address);
+	login_find_address(place, WHO, local.text);
+	learn_members(place, local.text);
+	replay.current = find_server(&local);
 	if (replay.current->client == NULL)
 		exit(EX_UNAVAILABLE);
 	replay.current = find_primary(replay.current);
 	if (replay.current->client == NULL) {
-		fputs(WHO ": cannot reach the primary without TLS: " ELSEWHERE "\n", stderr);
+		fputs(WHO ": cannot reach the primary: " ELSEWHERE "\n", stderr);
 		exit(EX_UNAVAILABLE);
 	}
 }
@@ -118,6 +156,8 @@ void unsent_replay_end(void)
 		if (s->client != NULL)
 			client_close(s->client);
 	}
+	members_close(&replay.access);
+	json_decref(replay.view);
 	tdestroy(replay.keys, mem_free);
 	replay.keys = NULL;
 }
@@ -273,7 +313,7 @@ static bool follow(const char *error)
 
 	if (s->client == NULL) {
 		snprintf(replay.reason, sizeof(replay.reason), "cannot reach %s: " ELSEWHERE,
-			 s->address);
+			 s->address.text);
 		return false;
 	}
 	replay.current = s;
