@@ -118,6 +118,7 @@ def test_replay_unsent_writes(running, section):
     """test_diverged.py replays files that a primary has written."""
     (running.data / "unsent").mkdir()
     (running.data / "unsent/1.resp").write_bytes(b"*1\r\n$5\r\nMULTI\r\n*2\r\n$4\r\nINCR\r\n$1\r\nn\r\n*1\r\n$4\r\nEXEC\r\n")
+    assert "give --dir" in running.run("bulkheadctl --dir /etc unsent list", status=66)
     running.follow(section)
     assert running.client().get("n") == "1"
 

@@ -14,6 +14,7 @@
 #include <sysexits.h>
 
 #include "bulkhead/base/cmdline.h"
+#include "bulkhead/ipc/admin.h"
 #include "bulkhead/ipc/unsent.h"
 #include "commands.h"
 #include "unsent/unsent-local.h"
@@ -97,8 +98,12 @@ static void open_directory(struct job *j, char *path)
 		}
 		j->dir_name = UNSENT_DIR;
 		j->dir = openat(data_dir, UNSENT_DIR, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-		if (j->dir < 0 && errno == ENOENT)
-			return;
+		if (j->dir < 0 && errno == ENOENT) {
+			if (faccessat(data_dir, SERVER_LOCK_NAME, F_OK, 0) == 0)
+				return;
+			fputs(WHO ": no server has used this directory; give --dir\n", stderr);
+			exit(EX_NOINPUT);
+		}
 	}
 	j->count = j->dir >= 0 ? scandirat(j->dir, ".", &j->entries, NULL, compare_ages) : -1;
 	if (j->count < 0) {
