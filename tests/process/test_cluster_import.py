@@ -369,7 +369,5 @@ def test_a_partitions_failover_repeats_the_copy(make_mesh, start_import):
     copies = source.full_syncs
     c.crash()
     source.await_applied(full_syncs=copies + 1)
-    source.importer.send_signal(signal.SIGINT)
-    assert source.importer.wait(60) == 1
-    assert "node 3 failed as the primary" in source.importer.stderr.read()
+    finish(source)
     assert read([a, b], range(50)) == dict.fromkeys(range(50), "1")

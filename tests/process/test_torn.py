@@ -127,6 +127,9 @@ def test_a_whole_peer_leads_and_the_replica_saves_what_only_it_has(make_mesh, tm
         primary_of([primary.start()])
     mesh = [primary, replica]
     (replica if is_away else primary).start()
+    if not is_away:
+        advice = await_event("health advises", lambda: re.search(r"torn: wait, or run (cluster .*--force)", condition_details(primary).get("no_primary", "")), every=0.05)
+        primary.ctl(*advice[1].split())
     assert primary_of(mesh) is primary
     await_event("health reports it", lambda: "unsent_writes" in condition_details(replica), every=0.05)
     assert values(converged(mesh, primary)) == dict.fromkeys(keys, b"0")
