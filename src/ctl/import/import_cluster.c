@@ -7,8 +7,6 @@
  *   anything else   Nobody knows which writes the primary has. A file import fails. A live one
  *                   flushes and copies again, if no other client has written. Their writes wait
  *                   from that check to the end of the flush.
- *   a failed primary returns
- *                   Its unsent writes merge, and survive the earlier flush: one more copy.
  *
  * Where each partition has its own primary, the same rules hold for each (import_partitions.c).
  */

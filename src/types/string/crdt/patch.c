@@ -93,8 +93,8 @@ struct target {
 	struct place string, ranges;
 };
 
-/* A write of unknown order wins, so that it is not lost where nobody else has written. But what a
- * former primary had not sent must not undo its successor's writes. */
+/* A write of unknown order wins, so that it is not lost where nobody else has written. But it must
+ * not undo the writes of a primary. */
 static void win_bits(const struct target *t, const struct patch *p, uint64_t from, uint64_t to,
 		     bool is_unordered)
 {
