@@ -1,12 +1,14 @@
 #include <fcntl.h>
 #include <signal.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/ipc/shardpage.h"
+#include "bulkhead/log/cut.h"
 #include "bulkhead/log/names.h"
 #include "bulkhead/supervisor/disk.h"
 
@@ -16,7 +18,7 @@
 enum {
 	/* That operations may take to become final: where clients wait meanwhile, a tick; where
 	 * they do not, each shard syncs once a second. */
-	ALWAYS_MS = TICK_MS * 3 / 4,
+	WAITING_MS = TICK_MS * 3 / 4,
 	OTHERWISE_MS = 1300,
 	PAUSE_MS = 1000,   /* after a failure */
 	FINISH_MS = 10000, /* that the node's end waits for a disk */
@@ -35,6 +37,11 @@ static struct {
 		uint64_t key, since_ms; /* the shard's last operation at that time */
 		uint64_t owed;          /* key of its last part in the escrow; 0: none */
 	} shard[BH_SHARDS_MAX];
+	/* The largest WAL key that had been begun then, while a shard lacked a part. */
+	struct {
+		uint64_t key, since_ms;
+	} lag;
+	uint64_t bound;      /* the WAL key up to which the running agent saves parts, at least */
 	uint64_t key;        /* the largest that an escrow was ordered for */
 	bool needs_stand_in; /* for a shard without a worker */
 	uint64_t next_ms;    /* none is started before */
@@ -65,9 +72,11 @@ static void on_message(void *arg, struct control_message *msg)
 				 s);
 		agent.shard[s].owed = made->owed[s];
 	}
+	if (agent.bound > words->key)
+		words->key = agent.bound;
 	words->bytes = made->bytes;
 	words->made++;
-	words->is_missing = 0;
+	words->is_missing = words->is_pending = 0;
 }
 
 static void on_broken(void *arg, const char *why)
@@ -145,6 +154,14 @@ static void raise_key_bound(const struct node *node, uint64_t key)
 	}
 }
 
+/* The agent waits until all that the shards have logged and acknowledged is on the disks. */
+static void ask_for_syncs(const struct node *node)
+{
+	node->clock_page->escrow.is_pending = 1;
+	for (uint32_t s = 0; s < node->shards; s++)
+		role_wake(node, ROLE_WORKER, s);
+}
+
 static int open_wal_directory(struct disk_job *job)
 {
 	const struct node *node = agent.node;
@@ -167,6 +184,9 @@ static void on_directory_opened(struct disk_job *job, int dir)
 		err = spawn(node);
 	if (is_wanted && err == 0) {
 		raise_key_bound(node, agent.order.key);
+		agent.bound = node_shard_page(node, 0)->log.key_base + agent.order.key;
+		if (agent.order.key != 0)
+			ask_for_syncs(node);
 		segments_send_agent(node, &agent.channel);
 		channel_send(&agent.channel, CONTROL_ESCROW, &agent.order, sizeof(agent.order),
 			     dir);
@@ -244,7 +264,7 @@ static uint64_t look_at(const struct node *node, uint32_t shard, uint64_t now_ms
 {
 	const struct log_words *log = read_words(node, shard);
 	uint64_t kept = node->clock_page->escrow.kept[shard];
-	uint64_t wait_ms = node->settings.appendfsync == FSYNC_ALWAYS ? ALWAYS_MS : OTHERWISE_MS;
+	uint64_t wait_ms = node->settings.appendfsync == FSYNC_ALWAYS ? WAITING_MS : OTHERWISE_MS;
 	struct watched *w = &agent.shard[shard];
 
 	if (!log)
@@ -259,15 +279,46 @@ static uint64_t look_at(const struct node *node, uint32_t shard, uint64_t now_ms
 	return w->owed != 0 && w->owed <= log->disk_key ? agent.key : 0;
 }
 
+static const struct log_words *live_words(void *unused, unsigned shard)
+{
+	(void)unused;
+	return &node_shard_page(agent.node, shard)->log;
+}
+
+/* Proxies withhold replies while a shard lacks a part that another one has logged (ADR 241).
+ * Returns the key of the escrow that ends such a wait, once it has lasted for a tick; or 0. */
+static uint64_t look_at_lag(const struct node *node, uint64_t now_ms)
+{
+	const struct wal_peers peers = { .shards = node->shards, .of = live_words };
+	struct wal_live_cut cut;
+	uint64_t key = 0;
+
+	if (!logswitch_has_all() || cluster_mode(&node->settings).holds_replies)
+		return 0;
+	wal_cut_take_kept(&peers, node->clock_page->escrow.key, &cut);
+	if (cut.lagging == 0 || agent.lag.key <= cut.point.key) {
+		agent.lag.key = cut.lagging != 0 ? cut.begun_key : 0;
+		agent.lag.since_ms = now_ms;
+	}
+	for (uint32_t s = 0; s < node->shards && now_ms - agent.lag.since_ms >= WAITING_MS; s++) {
+		const struct log_words *log = read_words(node, s);
+
+		if (log && log->announced_key > log->key_base)
+			key = MAX(key, log->announced_key - log->key_base);
+	}
+	return key != 0 && is_published(node, key) ? key : 0;
+}
+
 static void turn(const struct node *node)
 {
-	uint64_t now_ms = clock_mono_ms(), key = 0;
+	uint64_t now_ms = clock_mono_ms(), key;
 
 	if (agent.finish_ms != 0 && !agent.has_finished)
 		node->hooks->helper_ended(node); /* or has had its time */
 	if (agent.finish_ms != 0)
 		return;
 	agent.needs_stand_in &= logswitch_is_on();
+	key = look_at_lag(node, now_ms);
 	for (uint32_t s = 0; s < node->shards && logswitch_is_on() && keeps_parts(node); s++) {
 		uint64_t needed = look_at(node, s, now_ms);
 
@@ -290,6 +341,8 @@ void escrow_stand_in(const struct node *node)
 
 void escrow_tick(const struct node *node)
 {
+	if (escrow_is_idle())
+		node->clock_page->escrow.is_pending = 0;
 	if (!is_switching_shards(node))
 		turn(node);
 }

@@ -7,6 +7,7 @@
 #include "bulkhead/base/fault.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/log/mirror.h"
 
 static uint64_t load(const _Atomic uint64_t *word)
 {
@@ -55,11 +56,11 @@ uint64_t wal_cut_position(const struct wal_sections *s, uint64_t end, struct log
 /* The order of the three passes matters. A write at or below the point arrived before the first
  * pass ended, so what precedes it is within the ends of the second. An operation within those ends
  * has been announced in `wanted`, which the third pass reads. */
-void wal_cut_take(const struct wal_peers *peers, uint64_t ignored, struct wal_live_cut *ret)
+void wal_cut_take(const struct wal_peers *peers, const uint64_t *has_key, struct wal_live_cut *ret)
 {
 	const unsigned n = peers->shards;
 	const struct log_words *log[BH_SHARDS_MAX];
-	uint64_t has_key[BH_SHARDS_MAX];
+	uint64_t has[BH_SHARDS_MAX];
 	struct log_point point = { 0 };
 	BH_ASSERT(n > 0 && n <= BH_SHARDS_MAX);
 	for (unsigned s = 0; s < n; s++) {
@@ -68,22 +69,30 @@ void wal_cut_take(const struct wal_peers *peers, uint64_t ignored, struct wal_li
 		point = (struct log_point){ MAX(point.key, key), MAX(point.count, count) };
 	}
 	for (unsigned s = 0; s < n; s++) {
-		has_key[s] = load(&log[s]->committed_key);
+		has[s] = has_key != NULL ? has_key[s] : load(&log[s]->committed_key);
 		ret->end[s] = load(&log[s]->committed);
 	}
 	ret->begun_key = point.key;
 	ret->lagging = 0;
 	for (unsigned from = 0; from < n; from++) {
 		for (unsigned s = 0; s < n; s++) {
-			if (load(&log[from]->wanted[s]) <= has_key[s] ||
-			    FAULT_BREAKS("cut.lagging"))
+			if (load(&log[from]->wanted[s]) <= has[s] || FAULT_BREAKS("cut.lagging"))
 				continue;
 			ret->lagging |= 1ull << s;
-			if (!(ignored >> s & 1))
-				point.key = MIN(point.key, has_key[s]);
+			point.key = MIN(point.key, has[s]);
 		}
 	}
 	ret->point = point;
+}
+
+void wal_cut_take_kept(const struct wal_peers *peers, uint64_t escrow_key, struct wal_live_cut *ret)
+{
+	uint64_t has_key[BH_SHARDS_MAX];
+	for (unsigned s = 0; s < peers->shards; s++) {
+		const uint64_t kept = wal_kept_key(peers->of(peers->arg, s));
+		has_key[s] = MAX(kept, escrow_key);
+	}
+	wal_cut_take(peers, has_key, ret);
 }
 
 /* ---- from files ---- */

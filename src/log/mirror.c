@@ -180,6 +180,7 @@ static void update(struct wal_mirror *m, struct shardpage *page)
 		return;
 	copy_frames(m->map + HEAD_BYTES + (from - m->begin), page, from, end, salt);
 	atomic_store_explicit(&log->mirrored, end, memory_order_release);
+	atomic_store_explicit(&log->mirrored_key, log->last_key, memory_order_release);
 }
 
 void wal_mirror_update(struct wal_mirror *m, struct shardpage *page)

@@ -66,6 +66,7 @@ void wal_begin(struct wal_writer *w, const struct wal_file *file, const struct w
 		log->stable = log->synced;
 	log->long_begin = log->long_end = 0;
 	log->mirrored = end->lsn;
+	log->mirrored_key = end->key;
 	log->salt = 0; /* the LSNs from here on may have had other frames */
 	log->part_head = log->part_tail = 0;
 	log->others_error = 0;
@@ -76,7 +77,7 @@ void wal_begin(struct wal_writer *w, const struct wal_file *file, const struct w
 	log->released_key = 0;
 	log->released = end->lsn;
 	log->urgent = 0;
-	log->disk_key = w->written_key = 0;
+	log->disk_key = log->written_key = 0;
 	wal_hand_over(log, end->lsn, end->key);
 }
 
@@ -255,11 +256,11 @@ int wal_write(struct wal_writer *w, uint64_t to)
 
 int wal_write_committed(struct wal_writer *w)
 {
-	const struct log_words *log = &w->page->log;
+	struct log_words *log = &w->page->log;
 	uint64_t key = atomic_load_explicit(&log->committed_key, memory_order_acquire);
 	int err = wal_write(w, atomic_load_explicit(&log->committed, memory_order_acquire));
 	if (err == 0)
-		w->written_key = key;
+		atomic_store_explicit(&log->written_key, key, memory_order_release);
 	return err;
 }
 
@@ -290,9 +291,10 @@ static int sync_written(struct wal_writer *w)
 
 int wal_sync(struct wal_writer *w)
 {
+	struct log_words *log = &w->page->log;
 	int err = sync_written(w);
 	if (err == 0)
-		atomic_store_explicit(&w->page->log.disk_key, w->written_key, memory_order_release);
+		atomic_store_explicit(&log->disk_key, log->written_key, memory_order_release);
 	return err;
 }
 

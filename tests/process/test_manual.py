@@ -418,7 +418,7 @@ def test_links_resolve():
 
 
 def test_each_guarantee_names_its_tests():
-    rows = re.findall(r"^\| .* \| (.*) \|$", (harness.TOP / "docs/use/GUARANTEES.md").read_text("utf-8"), re.M)[1:]
+    rows = re.findall(r"^(?:\| .* ){5}\| (.*) \|$", (harness.TOP / "docs/use/GUARANTEES.md").read_text("utf-8"), re.M)[1:]
     assert rows
     for cell in rows:
         tests = re.findall(r"`(test_\w+\.py)::(\w+)`", cell)

@@ -122,17 +122,49 @@ def test_an_archive_restores_a_prefix(make_cluster, archive, place, tmp_path, st
     assert count_steps(archive.start_from(tmp_path / "earlier", shards=SHARDS), steps.answered) >= answered
 
 
-def test_a_reply_waits_briefly_for_the_rest_of_its_batch(make_cluster):
-    """A kill of all processes would undo that write until the other shard has run its part (ADR 241)."""
-    node = make_cluster(shards=2, **logged())
-    (here,), (there,) = node.keys_on(0, 1), node.keys_on(1, 1)
-    connection = node.connect()
-    for _ in range(2):  # a shard is ignored only until it has caught up
-        with stopped(node, "worker", 1):
-            begun = time.monotonic()
-            connection.sendall(resp("SET", here, 1) + resp("SET", there, 1))
-            assert connection.recv(5) == b"+OK\r\n" and time.monotonic() - begun >= 0.045
-        assert connection.recv(5) == b"+OK\r\n"
+def survives_behind_a_missing_part(node, operation):
+    """Returns whether a write survives a kill of all processes that follows its reply at once (ADR 241)."""
+    (there,), (here, later) = node.keys_on(1, 1), node.keys_on(0, 2)
+    client, connection = node.client(), node.connect()
+    with stopped(node, "worker", 1):
+        connection.sendall(resp("MSET", there, 1, here, 1) if operation == "MSET" else resp("SET", there, 1) + resp("SET", here, 1))
+        await_event("shard 0 has run its part", lambda: client.exists(here))
+        begun = time.monotonic()
+        client.set(later, 1)
+        assert time.monotonic() - begun < 1
+        kill_everything(node)
+    node.start_again()
+    assert operation != "MSET" or len(set(node.client().mget(there, here))) == 1
+    return node.client().exists(later)
+
+
+@pytest.mark.parametrize("mode", ["everysec", "no"])
+@pytest.mark.parametrize("operation", ["MSET", "pipeline"])
+def test_a_write_behind_a_missing_part_survives_a_kill(make_cluster, operation, mode):
+    assert survives_behind_a_missing_part(make_cluster(shards=2, **logged(mode)), operation)
+
+
+def test_a_reply_that_is_not_withheld_is_noticed(make_cluster, fault_programs):
+    node = make_cluster(shards=2, programs=fault_programs, environment={"BULKHEAD_BREAK": "cut.withheld"}, **logged())
+    assert not survives_behind_a_missing_part(node, "MSET")
+
+
+def test_a_slow_script_delays_the_other_shards_once(make_cluster):
+    """Its shard has unsynced writes, and a pipeline's batch is open on it."""
+    node = make_cluster(shards=2, **logged("no"))
+    (there,), (here, later) = node.keys_on(1, 1), node.keys_on(0, 2)
+    client = node.client()
+    client.set(there, "acknowledged")
+    node.connect().sendall(resp("SET", here, 1) + resp("SET", there, 1) + resp("EVAL", "while os.clock() < 1e9 do end", 1, there))
+    await_event("shard 0 has run its part", lambda: client.exists(here))
+    begun = time.monotonic()
+    for _ in range(10):
+        node.connect().sendall(resp("MSET", there, 2, here, 2))
+        client.incr(later)
+    assert time.monotonic() - begun < 1.5
+    kill_everything(node)
+    node.start_again()
+    assert node.client().get(later) == "10" and node.client().exists(there)
 
 
 def test_a_shard_that_stands_still_holds_back_no_other(make_cluster, tmp_path):

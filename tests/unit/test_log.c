@@ -411,7 +411,7 @@ static void check_live_cut(void)
 {
 	struct wal_live_cut live;
 	struct positions cut = { 0 };
-	wal_cut_take(&node[0].peers, 0, &live);
+	wal_cut_take(&node[0].peers, NULL, &live);
 	for (unsigned i = 0; i < shards; i++) {
 		struct wal_found *seen = &node[i].live;
 		while (seen->end < live.end[i]) {

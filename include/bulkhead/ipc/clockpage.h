@@ -87,6 +87,8 @@ struct node_escrow {
 	_Atomic uint64_t is_missing; /* a newer one is needed, and the last attempt has failed */
 	/* No escrow holds a part with a larger WAL key. Raised before the agent starts. */
 	_Atomic uint64_t key_bound;
+	_Atomic uint64_t key;        /* recovery completes all operations up to this WAL key */
+	_Atomic uint64_t is_pending; /* an agent waits for the shards' syncs */
 };
 
 struct node_import {

@@ -229,12 +229,14 @@ struct log_words {
 	_Alignas(64) _Atomic uint64_t committed;
 	_Atomic uint64_t committed_key;
 	_Atomic uint64_t mirrored; /* the unwritten frames before it are in log/mirror.h's file */
+	_Atomic uint64_t mirrored_key; /* operations up to this key end before that */
 	/* Written by the thread that writes the files. */
 	_Alignas(64) _Atomic uint64_t written; /* everything before it is in files */
 	_Atomic uint64_t synced;               /* and on the disk */
-	_Atomic uint64_t disk_key;             /* operations up to this key are in that */
-	_Atomic uint64_t file;                 /* number of the one that is written now; 0: none */
-	_Atomic uint32_t error;                /* errno of what keeps it from writing; 0: nothing */
+	/* Operations up to these keys end before `written` and `synced`. */
+	_Atomic uint64_t written_key, disk_key;
+	_Atomic uint64_t file;  /* number of the one that is written now; 0: none */
+	_Atomic uint32_t error; /* errno of what keeps it from writing; 0: nothing */
 	/* A sync was begun and did not succeed: nobody knows what of the file is on the disk. */
 	_Atomic uint32_t is_doubtful;
 	_Atomic uint64_t disk_job; /* number of the file operations under way; 0: none */

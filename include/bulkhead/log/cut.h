@@ -87,9 +87,15 @@ struct wal_live_cut {
 };
 
 /* Takes a cut from what the workers have published, without their help. While a shard lags, it may
- * be older than the previous one. The union of two cuts is a cut. The result is none if one of the
- * `ignored` shards lags, because their parts are not waited for. peers->own has no meaning. */
-void wal_cut_take(const struct wal_peers *peers, uint64_t ignored, struct wal_live_cut *ret);
+ * be older than the previous one. The union of two cuts is a cut. peers->own has no meaning.
+ * `has_key` is NULL, or tells by shard up to which key its parts count in place of the committed
+ * ones; ret->end then has no meaning. */
+void wal_cut_take(const struct wal_peers *peers, const uint64_t *has_key, struct wal_live_cut *ret);
+
+/* Takes the cut that would survive the death of all processes: a part counts once the mirror or a
+ * WAL file has it, or if its key is at most `escrow_key`. ret->end has no meaning. */
+void wal_cut_take_kept(const struct wal_peers *peers, uint64_t escrow_key,
+		       struct wal_live_cut *ret);
 
 /* ---- from files ---- */
 

@@ -54,6 +54,14 @@ static inline uint64_t wal_kept_lsn(const struct log_words *log)
 	return mirrored > written ? mirrored : written;
 }
 
+/* The same for operations over several shards: returns the key up to which their parts do. */
+static inline uint64_t wal_kept_key(const struct log_words *log)
+{
+	const uint64_t mirrored = atomic_load_explicit(&log->mirrored_key, memory_order_acquire);
+	const uint64_t written = atomic_load_explicit(&log->written_key, memory_order_acquire);
+	return mirrored > written ? mirrored : written;
+}
+
 /* ---- reading: any process, while no worker runs ---- */
 
 /* The frames that only the mirror has, and their place in the newest WAL file. */

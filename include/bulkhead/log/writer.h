@@ -28,9 +28,8 @@ struct wal_writer {
 	struct wal_file spare;        /* empty; fd -1: none */
 	const uint8_t *_Atomic spill; /* for wal_piece(); the main thread may set it late */
 	uint64_t marked;
-	uint64_t written_key; /* operations up to this key are written */
-	bool is_spoiled;      /* the file is not to be written any more */
-	bool is_full; /* the next sync goes on to the next file, however short this one is */
+	bool is_spoiled; /* the file is not to be written any more */
+	bool is_full;    /* the next sync goes on to the next file, however short this one is */
 };
 
 struct wal_end;

@@ -133,7 +133,7 @@ bool rings_copy(const struct agent *a, unsigned shard, struct escrow *e)
 		if (part.key > after && is_owed(a, c)) {
 			copy_part(c, &part, e);
 			after = part.key;
-			was_read |= owes_empty_frame(&c->head);
+			was_read |= (c->head.flags & REQUEST_FENCED) != 0;
 		}
 		c->position += c->head.bytes;
 		seek(c);

@@ -34,7 +34,7 @@ static void begin_wal(struct shardpage *to, uint32_t number)
 	log->is_complete = 1;
 	log->end = log->committed = log->written = log->synced = log->stable = WAL_FIRST_POSITION;
 	log->last_key = MAX(log->last_key, log->key_base + to->done);
-	log->committed_key = log->disk_key = log->last_key;
+	log->committed_key = log->written_key = log->disk_key = log->last_key;
 	to->checkpoint.cut = WAL_FIRST_POSITION;
 	to->checkpoint.first_file = 1;
 }

@@ -441,11 +441,14 @@ static const char *multi_refusal(const struct multi *m)
 	return refusal;
 }
 
-/* A two-phase commit is not begun with an absent shard: the others would pause for it in vain. */
+/* A two-phase commit is not begun with an absent shard: the others would pause for it in vain. Nor
+ * is a split write with a WAL, because their replies would wait for an escrow (withheld.c). */
 static bool takes_multi(const struct multi *m, unsigned shard)
 {
 	struct shard_link *l = &proxy.shards[shard];
-	return shards_is_attached(l) && (m->home == NO_HOME || l->state == SHARD_UP);
+	const bool holds_up_others =
+		m->home != NO_HOME || (proxy.settings.appendonly && (m->flags & CMD_WRITE));
+	return shards_is_attached(l) && (!holds_up_others || l->state == SHARD_UP);
 }
 
 static bool all_take_multis(const struct multi *m)

@@ -2,8 +2,8 @@
  * and another has not, that cut would lack the part and all that follows it. So the replies that
  * the shards publish meanwhile stay in their rings until the operation is in all its logs (ADR 241).
  *
- * That usually takes microseconds. A shard that lags for longer is ignored until it has caught up,
- * so that it does not hold back the others.
+ * That usually takes microseconds. For a shard that is down or busy, the escrow ends the wait
+ * (jobs/escrow.c). No timeout does.
  */
 #include "routing/withheld.h"
 
@@ -14,25 +14,22 @@
 #include "bulkhead/log/cut.h"
 #include "routing/shards.h"
 
-enum { WITHHOLD_MS = 50 };
+enum { LOOK_EVERY_MS = 10 };
 
 /* The replies before `tail` wait for the operations up to `key`. Later ones wait for them first. */
 static struct withheld {
-	uint64_t tail, key, since_ms;
+	uint64_t tail, key;
 } withheld[BH_SHARDS_MAX];
-static uint64_t withholding; /* the shards whose entry is in use */
-static uint64_t ignored;
-static uint64_t whole_version; /* at which no other shard lagged */
+static uint64_t withholding;   /* the shards whose entry is in use */
+static uint64_t whole_version; /* at which no shard lagged */
 
-/* Changes whenever a shard has begun a part, or an ignored one has ended one. */
+/* Changes whenever a shard has begun a part. */
 static uint64_t read_version(void)
 {
 	uint64_t sum = 0;
 	for (unsigned s = 0; s < proxy.shard_count; s++)
 		sum += atomic_load_explicit(&proxy.shards[s].page->log.announced_key,
 					    memory_order_acquire);
-	for (uint64_t left = ignored; left != 0; left &= left - 1)
-		sum += atomic_load(&proxy.shards[__builtin_ctzll(left)].page->log.committed_key);
 	return sum;
 }
 
@@ -42,25 +39,19 @@ static const struct log_words *words_of(void *unused, unsigned shard)
 	return &proxy.shards[shard].page->log;
 }
 
-static bool is_overdue(void)
+/* Returns false if the WALs do not hold the node's data yet, or if neither they nor the escrow can
+ * take the missing parts. A failing disk must not stop the reads that are queued behind a write. */
+static bool can_keep_parts(void)
 {
-	for (uint64_t left = withholding; left != 0; left &= left - 1) {
-		if (proxy.mono_ms - withheld[__builtin_ctzll(left)].since_ms >= WITHHOLD_MS)
-			return true;
+	for (unsigned s = 0; s < proxy.shard_count; s++) {
+		const struct shard_link *l = &proxy.shards[s];
+		const struct log_words *log = &l->page->log;
+		if (log->base != LOG_BASE_COUNTS || log_words_refusal(log) != 0)
+			return false;
+		if (l->state != SHARD_UP && shardpage_is_in_round(l->page))
+			return false; /* a round is in no request ring */
 	}
-	return false;
-}
-
-/* Returns true if a shard lags that is not ignored. Replies that wait for the disks need no help. */
-static bool take_cut(struct wal_live_cut *ret)
-{
-	const struct wal_peers peers = { .shards = proxy.shard_count, .of = words_of };
-	if (!proxy.settings.appendonly || cluster_mode(&proxy.settings).holds_replies ||
-	    FAULT_BREAKS("cut.withheld"))
-		return false;
-	wal_cut_take(&peers, ignored, ret);
-	ignored = is_overdue() ? ret->lagging : ignored & ret->lagging;
-	return (ret->lagging & ~ignored) != 0;
+	return !proxy.clock->escrow.is_missing && !proxy.clock->is_wal_stalled;
 }
 
 static void on_timer(struct ev_loop *loop, struct ev_timer *timer, int events)
@@ -69,7 +60,7 @@ static void on_timer(struct ev_loop *loop, struct ev_timer *timer, int events)
 }
 
 /* The fence in sleep_word_begin() pairs with a worker's: either the look before the sleep sees its
- * part, or it sees the flag. */
+ * part, or it sees the flag. The timer is for the escrow and for disk errors. */
 static void ask_for_wakeup(void)
 {
 	static struct ev_timer timer;
@@ -78,7 +69,7 @@ static void ask_for_wakeup(void)
 		atomic_store(&proxy.page->awaits_parts, withholding != 0);
 	if (withholding == 0 || ev_is_active(&timer))
 		return;
-	ev_timer_init(&timer, on_timer, WITHHOLD_MS / 5000.0, 0);
+	ev_timer_init(&timer, on_timer, LOOK_EVERY_MS / 1000.0, 0);
 	ev_timer_start(proxy.loop, &timer);
 }
 
@@ -93,21 +84,26 @@ static void withhold(struct shard_link *l, const struct wal_live_cut *cut)
 	}
 	l->reply_limit = MAX(l->reply_cleared, l->reply_position);
 	if (!(withholding & bit) && tail != l->reply_limit) {
-		*w = (struct withheld){ tail, cut->begun_key, proxy.mono_ms };
+		*w = (struct withheld){ tail, cut->begun_key };
 		withholding |= bit;
 	}
 }
 
 __attribute__((noinline)) static void look_closely(uint64_t shards, uint64_t version)
 {
+	const struct wal_peers peers = { .shards = proxy.shard_count, .of = words_of };
 	struct wal_live_cut cut;
-	if (take_cut(&cut)) {
-		for (; shards != 0; shards &= shards - 1)
-			withhold(&proxy.shards[__builtin_ctzll(shards)], &cut);
-	} else {
+	cut.lagging = 0;
+	/* Replies that wait for the disks need no help. */
+	if (proxy.settings.appendonly && !cluster_mode(&proxy.settings).holds_replies &&
+	    !FAULT_BREAKS("cut.withheld"))
+		wal_cut_take_kept(&peers, proxy.clock->escrow.key, &cut);
+	if (cut.lagging == 0)
 		whole_version = version;
-		withholding = 0;
-	}
+	if (cut.lagging == 0 || !can_keep_parts())
+		shards = withholding = 0;
+	for (; shards != 0; shards &= shards - 1)
+		withhold(&proxy.shards[__builtin_ctzll(shards)], &cut);
 	ask_for_wakeup();
 }
 

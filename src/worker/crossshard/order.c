@@ -129,7 +129,10 @@ bool order_take_marker(struct worker *w, struct link *l, const struct request_he
 {
 	if (smallest(w) != l)
 		return false;
+	const bool ends_part = head->kind == REQUEST_BATCH_END && head->shards != 0;
 	run_marker(w, l, *head, position);
+	if (ends_part)
+		serve_publish(w, l); /* an escrow may need it synced while the next request runs */
 	return true;
 }
 

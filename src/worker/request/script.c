@@ -170,12 +170,9 @@ static bool look(void *arg)
 		w->group.has_failed = true;
 		return true;
 	}
-	if (spent >= SCRIPT_LONG_MS * 1000000ull) {
-		if (w->page->script.long_shards == 0)
-			log_expect_delay(w);
+	if (spent >= SCRIPT_LONG_MS * 1000000ull)
 		atomic_store_explicit(&w->page->script.long_shards, w->script.shards,
 				      memory_order_relaxed);
-	}
 	if (spent >= CANCEL_PATIENCE_NS && w->gossip != NULL && w->gossip->needs_workers &&
 	    script_has_only_read()) {
 		log_warn("cancelled a script that held up a change of primary");
@@ -186,6 +183,7 @@ static bool look(void *arg)
 		tell(w);
 	if (now - w->script.looked_ns >= OUTSIDE_EVERY_NS) {
 		w->script.looked_ns = now;
+		log_serve_others(w);
 		if (spent >= STOP_PATIENCE_NS)
 			look_at_stop(w);
 		/* Its successor is not ready before this operation is over. */

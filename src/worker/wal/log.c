@@ -417,7 +417,10 @@ static bool is_any_urgent(const struct worker *w)
 		if (urgent != 0 && urgent > load(&l->stable))
 			return true;
 	}
-	return false;
+	/* A batch that the escrow has ended lacks this shard's requests until they are synced. */
+	return load(&w->clock->escrow.is_pending) ||
+	       load(&words(w)->disk_key) <
+		       MIN(load(&words(w)->committed_key), load(&w->clock->escrow.key));
 }
 
 static void sync_now(struct worker_log *log)
@@ -460,10 +463,12 @@ static void urge_if_overdue(struct worker_log *log)
 	log->last_file = load(&l->file);
 }
 
-void log_expect_delay(struct worker *w)
+void log_serve_others(struct worker *w)
 {
-	if (w->log && w->log->fsync == FSYNC_NO && w->shards > 1)
-		sync_now(w->log);
+	if (!w->log || w->log->order == WRITER_WAITS || w->shards == 1)
+		return;
+	hand_over(w->log);
+	sync_if_urgent(w->log);
 }
 
 /* Returns the shards that have synced more than is final. */
@@ -631,9 +636,10 @@ static void settle_and_tell(struct worker_log *log)
 static void wake_withholding(struct worker_log *log)
 {
 	struct worker *w = log->w;
-	if (log->told_key == load(&words(w)->committed_key))
+	const uint64_t key = wal_kept_key(words(w));
+	if (log->told_key == key)
 		return;
-	log->told_key = load(&words(w)->committed_key);
+	log->told_key = key;
 	atomic_thread_fence(memory_order_seq_cst);
 	for (unsigned slot = 0; slot < w->proxy_count; slot++) {
 		if ((w->live_proxies >> slot & 1) &&

@@ -43,8 +43,8 @@ void log_note_arrival(struct worker *w);
 /* Between transactions: logs an empty frame that begins a section (log/section.h). Returns false if
  * the buffer has no room now. */
 bool log_begin_section(struct worker *w);
-/* Called when a script has become long: the other shards may soon need this log on the disk. */
-void log_expect_delay(struct worker *w);
+/* Call often during a long script: has the log synced if other shards or the escrow wait for it. */
+void log_serve_others(struct worker *w);
 /* With a WAL: returns true if the disk refuses, but the command reads only durable keys. Its reply
  * stands if link.exempt_tail covers it. */
 bool log_exempts(const struct worker *w, const struct exec *x);
