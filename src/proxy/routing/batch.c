@@ -58,15 +58,10 @@ bool batch_join(struct client *c, unsigned shard, uint32_t record_bytes)
 	return false;
 }
 
-static bool is_ready(uint64_t shards)
+bool batch_is_ready(uint64_t shards)
 {
 	const unsigned shard = (unsigned)__builtin_ctzll(shards);
 	return proxy.shards[shard].state == SHARD_UP && !scripts_may_become_busy(shard);
-}
-
-bool batch_cannot_link(const struct client *c, uint64_t shards)
-{
-	return batch_needs_link(c, shards) && (!is_ready(c->write_shards) || !is_ready(shards));
 }
 
 bool batch_link(struct client *c, unsigned shard, uint32_t record_bytes)

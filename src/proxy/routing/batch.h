@@ -37,9 +37,16 @@ static inline void batch_note_write(struct client *c, uint64_t shards)
 	c->write_shards = proxy.settings.appendonly ? shards : 0;
 }
 
+/* Returns true if the first of these shards is neither down nor busy with a script. */
+bool batch_is_ready(uint64_t shards);
+
 /* Returns true if c's write to `shards` must wait for c's replies instead of a link: a shard that is
  * busy or down would keep the other one's WAL from becoming durable. */
-bool batch_cannot_link(const struct client *c, uint64_t shards);
+static inline bool batch_cannot_link(const struct client *c, uint64_t shards)
+{
+	return batch_needs_link(c, shards) &&
+	       !(batch_is_ready(c->write_shards) && batch_is_ready(shards));
+}
 
 /* Makes the open batch a cross-shard operation in the WALs of `shard` and of c's previous write, so
  * that no copy has what follows here without what precedes there. Fails like batch_join(). */

@@ -50,6 +50,7 @@ struct worker_log {
 	struct wal_patience patience;
 	bool has_sections;   /* wal.sectioner is initialized */
 	uint64_t settled_ns; /* worker.last_ns when a turn has last settled the log */
+	uint64_t urgency_ns; /* and when one has last looked for shards that wait for a sync */
 	uint64_t turn_end;   /* LSN at the last turn */
 	uint64_t hurried_ms; /* of the last sync for another shard's sake */
 	uint64_t told_key;   /* the last part that the proxies were woken for */

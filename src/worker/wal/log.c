@@ -597,12 +597,9 @@ static void watch_others(struct worker_log *log)
 
 /* While writes come in and no reply waits for the result, most turns leave this to a later one or
  * to the tick. */
-static bool is_settling_due(struct worker_log *log)
+static bool is_settling_due(const struct worker_log *log, bool is_writing)
 {
 	const struct worker *w = log->w;
-	const uint64_t end = load(&words(w)->end);
-	const bool is_writing = end != log->turn_end;
-	log->turn_end = end;
 	if (load(&words(w)->synced) != log->last_synced || words(w)->others_error != 0)
 		return true;
 	return waits_for_others(w) && (log->fsync == FSYNC_ALWAYS || !is_writing ||
@@ -666,9 +663,15 @@ void log_turn(struct worker *w)
 				w->usage.room_bytes / w->shards / 2;
 		claim_note_growth(w);
 	}
-	if (is_settling_due(log))
+	const uint64_t end = load(&words(w)->end);
+	const bool is_writing = end != log->turn_end;
+	log->turn_end = end;
+	if (is_settling_due(log, is_writing))
 		settle_and_tell(log);
-	sync_if_urgent(log);
+	if (!is_writing || w->last_ns - log->urgency_ns >= SETTLE_NS) { /* or the tick does it */
+		log->urgency_ns = w->last_ns;
+		sync_if_urgent(log);
+	}
 	log_report(log);
 	if (wants_next(log))
 		log_ask_next(log);
