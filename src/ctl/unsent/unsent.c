@@ -202,7 +202,7 @@ static void keep(FILE *rest, uint64_t db, struct slice bytes)
 /* Its space is reserved, so that a full disk cannot leave replayed transactions in the file. */
 static FILE *create_rest(struct job *j, const char *name)
 {
-	struct stat st;
+	struct stat st = { 0 };
 	const int fd = openat(j->dir, REST_NAME,
 			      O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
 	const int err = fd < 0 || fstatat(j->dir, name, &st, 0) != 0
