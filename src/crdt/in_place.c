@@ -18,7 +18,6 @@
 #include "merge/merge.h"
 #include "merge/transact.h"
 #include "object/dirty.h"
-#include "round-local.h"
 
 struct request {
 	unsigned partition;
@@ -128,7 +127,7 @@ static enum refusal add_goal(struct replica *r, void *arg)
 
 static enum refusal finish(struct replica *r, struct request *q)
 {
-	round_note_drop(r); /* the new writes may depend on others that have not arrived */
+	drop_require_verification(r); /* the new writes may depend on missing ones */
 	const enum refusal refusal = replica_transact(r, add_goal, q);
 	unfinished_refresh(r);
 	in_place_reset(r);

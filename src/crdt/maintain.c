@@ -2,8 +2,8 @@
  *
  * Garbage is found the way expired keys are: by samples, which go on while more than a tenth of
  * them is garbage. A sample visits many tables even if they are empty, so one that finds nothing to
- * do is followed by a pause. Removing garbage and merging epochs are writes, so a partition that has
- * a primary leaves both to it.
+ * do is followed by a pause. Removing garbage and merging epochs are writes, so a partition that
+ * has a primary leaves both to it.
  *
  * Invariant: convergence never depends on removing garbage. It does depend on the samples' finding
  * unordered ranges (types/string/crdt/patch.h).

@@ -5,8 +5,6 @@
 
 /* Takes over the round and the gate of a predecessor. */
 void round_start(struct replica *r, bool is_new_epoch);
-/* The shard is about to drop writes that others may depend on. */
-void round_note_drop(const struct replica *r);
 void round_stage(struct replica *r, struct wire *in, enum refusal pressure, struct buf *out);
 
 #endif

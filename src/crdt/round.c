@@ -15,6 +15,7 @@
 #include "library_set.h"
 #include "merge/ahead.h"
 #include "merge/assembly.h"
+#include "merge/drop.h"
 #include "object/stamps.h"
 #include "replica-local.h"
 #include "round-local.h"
@@ -43,19 +44,6 @@ static void publish_bound(const struct replica *r)
 	store(&words->bounded, load(&words->staged));
 }
 
-/* Keeps clients out until gossip has verified that the shard's data is causally consistent. */
-static void count_recovery(const struct replica *r)
-{
-	struct gate_words *gate = &r->sh->page->gate;
-	if (r->config.has_gate)
-		store(&gate->recoveries, load(&gate->recoveries) + 1);
-}
-
-void round_note_drop(const struct replica *r)
-{
-	count_recovery(r);
-}
-
 void round_start(struct replica *r, bool is_new_epoch)
 {
 	struct shardpage *page = r->sh->page;
@@ -66,7 +54,7 @@ void round_start(struct replica *r, bool is_new_epoch)
 		gate_set(page, GATE_ROUND, false);
 	if ((is_new_epoch || !page->round.is_in_use) && !r->config.is_strong &&
 	    !FAULT_BREAKS("causal.recovery"))
-		count_recovery(r);
+		drop_require_verification(r);
 	page->round.is_in_use = r->config.has_gate;
 	if (r->config.host != NULL && load(&page->round.bounded) != load(&page->round.staged))
 		publish_bound(r);
@@ -233,7 +221,7 @@ static void merge_items(struct replica *r, bool is_skipped[BH_PARTITIONS], struc
 		if (refusal == REFUSAL_NONE)
 			continue;
 		is_skipped[item.ptr[0]] = true;
-		count_recovery(r);
+		drop_require_verification(r);
 		if (r->is_cut_due)
 			serve_put_refusal(r, type, item.ptr[0], refusal, out);
 	}

@@ -23,6 +23,7 @@
 #include "merge/accesses.h"
 #include "merge/ahead.h"
 #include "merge/assembly.h"
+#include "merge/drop.h"
 #include "merge/merge.h"
 #include "merge/transact.h"
 #include "object/dirty.h"
@@ -90,6 +91,8 @@ void serve_put_vectors(struct replica *r, struct buf *out)
 static void serve_poll(struct replica *r, struct wire *in, struct buf *out)
 {
 	struct shard *sh = r->sh;
+	libraries_offer(r, out);
+	accesses_report(r, true, out);
 	const uint64_t clock_ms = replica_promise_clock(r);
 	r->unsent = wire_u64(in);
 	r->poll_flags = wire_u8(in);
@@ -219,7 +222,7 @@ static void serve_drop(struct replica *r, struct wire *in, struct buf *out)
 	audit_cancel(r, partition);
 	source_cancel(r, partition);
 	receiver_cancel(r, partition);
-	round_note_drop(r);
+	drop_require_verification(r);
 	compare_cancel(r, partition);
 	bool is_dropped = !r->is_unfinished[partition] && replica_drop(r, partition, &safe);
 	backlog_publish(r->sh);
@@ -259,8 +262,6 @@ bool replica_serve(struct replica *r, struct slice message, enum refusal pressur
 		serve_deltas(r, &in, pressure, out);
 		break;
 	case WORKER_POLL:
-		libraries_offer(r, out);
-		accesses_report(r, true, out);
 		serve_poll(r, &in, out);
 		break;
 	case WORKER_SLEEP:

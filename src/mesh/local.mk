@@ -101,6 +101,7 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/sync/whole/group.c \
 	src/mesh/sync/whole/loose.c \
 	src/mesh/sync/whole/parts.c \
+	src/mesh/sync/whole/revertible.c \
 	src/mesh/sync/whole/undo.c \
 	src/mesh/transport/channel.c \
 	src/mesh/transport/connection.c \

@@ -150,7 +150,8 @@ enum worker_message {
 	WORKER_DIFF_BEGIN,
 	WORKER_DIFF_STEP,
 	/* The answer to each: partition u8, attempt varint, enum refusal u8. Unless it refuses:
-	 * enum diff_stage u8, the diff's id u64, a byte string for the spool, and what the stage says. */
+	 * enum diff_stage u8, the diff's id u64, a byte string for the spool, and what the stage
+	 * says. */
 	WORKER_DIFF_STATUS,
 	/* To the worker: partition u8, the diff's id u64, enum spool_step u8, bytes. */
 	WORKER_SPOOL,

@@ -12,7 +12,8 @@
  *   SELECT db | MULTI | ECHO of UNSENT_TIME_PREFIX and Unix milliseconds | commands | EXEC
  *
  * The files of release 0.4.0 are named by a time. They have no times of transactions, may have
- * commands outside MULTI, and end in UNSENT_PENDING_SUFFIX until that release had dropped the writes.
+ * commands outside MULTI, and end in UNSENT_PENDING_SUFFIX until that release had dropped the
+ * writes.
  *
  * The supervisor makes all of this. Only bulkheadctl and the operator remove what is finished.
  */

@@ -27,7 +27,6 @@
 #include "merge/transact.h"
 #include "object/dirty.h"
 #include "object/size.h"
-#include "round-local.h"
 
 struct receiver {
 	unsigned partition;
@@ -322,14 +321,14 @@ static enum refusal replace(struct replica *r, struct slice state)
 	return refusal;
 }
 
-/* Outside strong mode. In causal mode, the new writes may depend on others that have not arrived. */
+/* Outside strong mode. In causal mode, the new writes may depend on missing ones. */
 static enum refusal replace_with_permit(struct replica *r, unsigned partition, struct slice state)
 {
 	if (!drop_is_permitted(r, partition, &r->receivers[partition]->theirs)) {
 		receiver_cancel(r, partition);
 		return REFUSAL_GAP;
 	}
-	round_note_drop(r);
+	drop_require_verification(r);
 	const enum refusal refusal = replace(r, state);
 	if (refusal == REFUSAL_NONE)
 		set_staged_bytes(r, partition, 0);

@@ -60,3 +60,10 @@ void drop_partition(struct replica *r, unsigned partition, const struct vector *
 		tracking_flushed(r->sh);
 	r->is_reported[partition] = false;
 }
+
+void drop_require_verification(const struct replica *r)
+{
+	_Atomic uint64_t *recoveries = &r->sh->page->gate.recoveries;
+	if (r->config.has_gate)
+		atomic_store_explicit(recoveries, *recoveries + 1, memory_order_release);
+}

@@ -23,4 +23,8 @@ static inline bool drop_has_permit(const struct replica *r, unsigned partition)
  * Staged data stays. In the open transaction. */
 void drop_partition(struct replica *r, unsigned partition, const struct vector *theirs);
 
+/* In causal mode, keeps clients out until gossip has verified that the shard's data is causally
+ * consistent. For a shard that loses or skips writes on which others may depend. */
+void drop_require_verification(const struct replica *r);
+
 #endif

@@ -1,7 +1,7 @@
 /* Runs unsent transactions on the primary, as a client (ADR 249).
  *
- * Unless told to overwrite, it runs a transaction only if none of its keys exists, under WATCH. Keys
- * that this replay has *created* do not count. The keys of a transaction that has not run are
+ * Unless told to overwrite, it runs a transaction only if none of its keys exists, under WATCH.
+ * Keys that this replay has *created* do not count. The keys of a transaction that has not run are
  * *blocked*, since later ones may build on it.
  *
  * Invariant: a transaction runs whole or not at all, and the writes to a key run in their order.
@@ -70,7 +70,7 @@ static bool has_port(const json_t *member, const char *name, uint64_t port)
 	return (uint64_t)json_integer_value(json_object_get(member, name)) == port;
 }
 
-/* INFO and MOVED do not say whether a port has TLS. MOVED may also have another name for the host. */
+/* INFO and MOVED do not say whether a port has TLS. MOVED may also name the host otherwise. */
 static struct server *find_server_at(const char *name, size_t name_len, uint64_t port)
 {
 	const json_t *members = json_object_get(replay.view, "members");
@@ -381,7 +381,7 @@ static void note_created(const struct unsent_transaction *t, struct slice result
 		state_of(&t->use[i])->is_created = take_exists(&results);
 }
 
-/* Returns why the transaction has not run, or NULL. Sets *ret_error if one of its commands failed. */
+/* Returns why the transaction has not run, or NULL. Sets *ret_error if a command has failed. */
 static const char *run(const struct unsent_transaction *t, const char **ret_error)
 {
 	struct client *c = replay.current->client;

@@ -147,8 +147,9 @@ static void print_links(const struct job *j, const char *name, enum unsent_kind 
 		printf("%s: the server has not listed these writes yet; see bulkheadctl health\n",
 		       name);
 	else
-		printf("%s: this node's earlier data, which may have more unsent writes than a file "
-		       "shows; read it with bulkheadctl export --dir DIR/%s/%s FILE, then discard it\n",
+		printf("%s: this node's earlier data, which may have more unsent writes than a "
+		       "file shows; read it with bulkheadctl export --dir DIR/%s/%s FILE, then "
+		       "discard it\n",
 		       name, j->dir_name, name);
 }
 

@@ -1,8 +1,8 @@
 /* Keeps the WAL of a node that is about to drop writes (ipc/unsent.h, tests/model/diverged.pml).
  *
- * Checkpoints and closed WAL files never change, so hard links keep them, at once and without space.
- * The open file would go on to get the replacement itself, so its durable part is copied. That is
- * little, because the worker has just been told to begin a new one.
+ * Checkpoints and closed WAL files never change, so hard links keep them, at once and without
+ * space. The open file would go on to get the replacement itself, so its durable part is copied.
+ * That is little, because the worker has just been told to begin a new one.
  *
  * DIGESTS_NAME has the digest of each partition's last request. A node that crashes between two
  * replacements asks again for the remaining partitions, and would otherwise save their halves of

@@ -15,8 +15,8 @@
 
 /* Returns true if the effect's commands depend on the key's value. */
 bool commands_need_value(const struct effect *e);
-/* Appends the commands for an effect, if it has any. `before` is the value that the effect meets, or
- * NULL. Returns false, with nothing appended, if only the whole new value can express it. */
+/* Appends the commands for an effect, if it has any. `before` is the value that the effect meets,
+ * or NULL. Returns false, with nothing appended, if only the whole new value can express it. */
 bool commands_of_effect(const struct effect *e, const struct entry *before, struct buf *out);
 /* Appends the command that gives the key this value and TTL, or that deletes it for NULL. */
 void commands_of_value(struct slice key, const struct entry *value, struct buf *out);

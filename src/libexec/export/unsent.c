@@ -1,14 +1,14 @@
-/* Turns the links of a diverged node into a file of its unsent transactions (ipc/unsent.h, ADR 249).
+/* Turns the links of a diverged node into a file of unsent transactions (ipc/unsent.h, ADR 249).
  *
- * A write is unsent if the node's vector has its stamp and the primary's has not. Each shard's files
- * are read twice:
+ * A write is unsent if the node's vector has its stamp and the primary's has not. Each shard's
+ * files are read twice:
  *
  *   1. for the node's vectors, and for the keys whose commands depend on their values
  *   2. for the commands. Only those *tracked* keys are loaded.
  *
- * An effect that no command expresses becomes the key's whole value. A large value is *deferred*: it
- * is written once, at the end, and earlier transactions only name its key. The same goes for a key
- * with unsent writes in the checkpoint.
+ * An effect that no command expresses becomes the key's whole value. A large value is *deferred*:
+ * it is written once, at the end, and earlier transactions only name its key. The same goes for a
+ * key with unsent writes in the checkpoint.
  *
  * Invariant: unless unsent_export() returns false, the file has every unsent write.
  */

@@ -1,5 +1,5 @@
-/* Merges the shards' parts by their stamps. The parts of a cross-shard transaction have the same key
- * (log/frame.h), and keys rise in every WAL. On a replica, which got a transaction partition by
+/* Merges the shards' parts by their stamps. The parts of a cross-shard transaction have the same
+ * key (log/frame.h), and keys rise in every WAL. On a replica, which got a transaction partition by
  * partition, its parts have the same stamp. So have the values that stand for one in a checkpoint.
  *
  * Invariant: each shard's parts keep their order.

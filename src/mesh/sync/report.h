@@ -13,8 +13,8 @@ void report_restart(const struct mesh *m, struct peer_link *l, unsigned p);
 /* The shard is about to receive a partition that its watermarks did not cover. */
 void report_withdraw_watermarks(struct mesh *m, struct worker_channel *channel);
 void report_watermarks(struct mesh *m, struct worker_channel *channel, uint64_t membership_hash);
-/* Under `appendfsync always`: returns true if the cursor has passed all durable writes, and the next
- * does not become durable. No client has had a reply to those that are left. */
+/* Under `appendfsync always`: returns true if the cursor has passed all durable writes, and the
+ * next does not become durable. No client has had a reply to those that are left. */
 bool report_is_unsynced(const struct mesh *m, const struct cursor *c);
 
 #endif

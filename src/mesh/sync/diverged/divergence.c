@@ -28,7 +28,7 @@
 #include "sync/diverged/terms.h"
 #include "sync/repair.h"
 #include "sync/whole/parts.h"
-#include "sync/whole/undo.h"
+#include "sync/whole/revertible.h"
 #include "util/events.h"
 
 /* A delta without operations may be on its way to the primary, which still takes it. */

@@ -4,7 +4,8 @@
  * Each record is a piece as a worker makes it for a peer (crdt/copy.h). One partition is saved at a
  * time, so its pieces are adjacent. A copy that was interrupted stays in the file.
  *
- * A base replaces its partition through the spool (crdt/diff/whole.c), which finishes that after any crash. The vectors show what is left to do.
+ * A base replaces its partition through the spool (crdt/diff/whole.c), which finishes that after
+ * any crash. The vectors show what is left to do.
  *
  * Invariant: a partition is saved once, and is in `durable` only when its last piece is.
  */
@@ -14,6 +15,7 @@
 #include "bulkhead/crdt/term.h"
 #include "sync/records.h"
 #include "sync/spool.h"
+#include "sync/whole/revertible.h"
 #include "transport/channel.h"
 #include "util/events.h"
 
@@ -255,14 +257,6 @@ static bool are_vectors_current(struct mesh *m, const struct undo *u)
 		are_current &= can_ask(m, channel) && channel->answered_us > u->asked_us;
 	}
 	return are_current;
-}
-
-/* A term changes no data, nor does a replica's own write. */
-bool base_lacks(const struct mesh *m, unsigned p, const struct span *s)
-{
-	return partset_has(&m->undo.saved, p) && span_term(s) == 0 &&
-	       span_node(s) != m->self.node_id &&
-	       !vector_covers_span(stored_get(&m->undo.base[p]), s);
 }
 
 bool base_is_replaced(const struct mesh *m, unsigned p)

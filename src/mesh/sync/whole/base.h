@@ -14,8 +14,6 @@ bool base_restore(struct mesh *m);
 /* Forgets all partitions, and empties the file durably. */
 void base_clear(struct undo *u);
 
-/* Returns true if a rollback would undo these writes. */
-bool base_lacks(const struct mesh *m, unsigned p, const struct span *s);
 /* Returns true if the primary's copy has replaced the saved one, which had diverged. */
 bool base_is_replaced(const struct mesh *m, unsigned p);
 /* Ends the copy that is on its way to or from a worker, if any. */

@@ -6,8 +6,8 @@
  * receiver asks the sender for its vectors. The answer waits until the sender's shards have ended
  * the transactions that it had begun.
  *
- * A node that has diverged drops its unsent transactions partition by partition (sync/diverged/). So
- * from the first on, the successor's term counts as a part in each of those partitions.
+ * A node that has diverged drops its unsent transactions partition by partition (sync/diverged/).
+ * So from the first on, the successor's term counts as a part in each of those partitions.
  *
  * Where a node cannot tell, as for the data that it has at its start, it takes every write for a
  * part. That can only make a peer wait for more.

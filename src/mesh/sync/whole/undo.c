@@ -28,6 +28,7 @@
 #include "sync/spool.h"
 #include "sync/whole/base.h"
 #include "sync/whole/parts.h"
+#include "sync/whole/revertible.h"
 #include "transport/channel.h"
 #include "util/events.h"
 
@@ -160,17 +161,6 @@ static bool find_excess(const struct mesh *m, unsigned *ret_partition, struct sp
 		}
 	}
 	return false;
-}
-
-bool undo_precedes_replacement(const struct mesh *m, unsigned p, const struct vector *v)
-{
-	const struct vector *fed = stored_get(&m->partition[p].fed);
-	for (const struct span *s = fed->span; s < fed->span + fed->count; s++) {
-		if (undo_may_revert(m, p) && base_lacks(m, p, s) && !vector_covers_span(v, s) &&
-		    vector_has_diverged(fed, v))
-			return true;
-	}
-	return m->undo.stage == UNDO_SCANNING || m->undo.stage == UNDO_RESTORING;
 }
 
 static bool has_diverged_with_parts(const struct mesh *m, const struct peer_link *l)

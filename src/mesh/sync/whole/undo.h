@@ -3,9 +3,6 @@
 
 #include "state/mesh.h"
 
-/* Returns true if this node has writes that it would undo, and that the history `v` lacks.
- * It rolls back first, and has then perhaps not diverged. */
-bool undo_precedes_replacement(const struct mesh *m, unsigned p, const struct vector *v);
 /* For a node that has all writes of the peers that it hears. Returns true once it is whole and its
  * file is closed. */
 bool undo_permits_leading(struct mesh *m);
