@@ -209,6 +209,17 @@ def test_a_full_node_is_replaced_through_the_disk_and_the_primary_evicts_nothing
     assert saved(f.old) == [["LSET {q} 100 unsent"]] and f.new.redis.info("stats")["evicted_keys"] == 0
 
 
+def test_a_full_replica_gives_up_its_backlog_to_catch_up(make_mesh):
+    mesh = make_mesh([1, 1], writers="primary", peer_backlog_size="16mb")
+    primary = primary_of(mesh)
+    replica, = (node for node in mesh if node is not primary)
+    run(primary, *(("SET", f"page:{i % 60}", "x" * 500_000) for i in range(70)))
+    confirm(primary, 1)
+    measure(replica, measure(replica, 1 << 30))
+    with connection(primary.port) as link:
+        assert ask(link, "SET", "next", "x" * 500_000) == "OK" and ask(link, "WAIT", 1, 5000) == 1
+
+
 @pytest.mark.parametrize("restarts", [False, True])
 def test_readers_see_no_part_of_a_transaction_that_is_dropped(make_mesh, restarts):
     keys = [f"k{i}" for i in range(40)]

@@ -13,7 +13,7 @@ from harness import await_event
 from support.health import await_cause
 
 HELLO, BYE, WELCOME, REPORT, BATCH = 1, 2, 3, 5, 6  # mesh/protocol.h
-CUT, CUT_ASK, RULE, HELLO_CAUSAL, HELLO_REQUIRED, CLAIM_FIXED = 14, 15, 45, 128, 0x1f117 << 39, 6
+CUT, CUT_ASK, RULE, HELLO_CAUSAL, HELLO_REQUIRED, CLAIM_FIXED = 14, 15, 45, 128, 0x1f106 << 39, 6
 UNAUTHENTICATED_MAX = 64
 
 
