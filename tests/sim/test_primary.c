@@ -1204,7 +1204,6 @@ static const struct planted {
 	{ "primary.step_down", "two primaries", force_beside_a_primary },
 	{ "primary.catch_up", "the new primary is behind", elect_a_lagging_node },
 	{ "primary.unreported", "the new primary is behind", fetch_a_write_behind_a_slow_read },
-	{ "primary.busy", "the new primary is behind", wait_for_the_primarys_shard },
 	{ "primary.loss", "the new primary is behind", reload_a_shard },
 	{ "primary.relay", "the primary has changed", break_one_link },
 	{ "primary.grace", "the primary has changed", restart_gossip },

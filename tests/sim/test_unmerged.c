@@ -280,14 +280,22 @@ static void elect_any_paused_node(void)
 	change_the_primary_during_a_pause(DEATH, SOLE);
 }
 
+static void ignore_a_busy_node(void)
+{
+	sim_plant_bug("primary.busy", "the new primary is behind");
+	(void)lose_the_primary_beside_a_busy_node(SOLE);
+}
+
 START_TEST(test_unmerged_catches_a_planted_old_primary)
 {
-	struct child child = { 0 };
-	child_run(&child, ignore_a_loading_node);
-	ck_assert_msg(strstr(child.text, "the new primary is behind") != NULL, "%s", child.text);
-	child = (struct child){ 0 };
-	child_run(&child, elect_any_paused_node);
-	ck_assert_msg(strstr(child.text, "the new primary is behind") != NULL, "%s", child.text);
+	void (*const bugs[])(void) = { ignore_a_loading_node, elect_any_paused_node,
+				       ignore_a_busy_node };
+	for (unsigned i = 0; i < COUNT_OF(bugs); i++) {
+		struct child child = { 0 };
+		child_run(&child, bugs[i]);
+		ck_assert_msg(strstr(child.text, "the new primary is behind") != NULL, "bug %u: %s",
+			      i, child.text);
+	}
 }
 END_TEST
 #endif

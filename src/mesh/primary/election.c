@@ -199,7 +199,7 @@ static struct partset find_ready(const struct mesh *m)
 	if (election_lacks_parts(m) || election_member_in_other_mode(m) != 0)
 		return none;
 	/* Replacing a partition empties its shard's backlog, from which a primary sends. */
-	if (divergence_awaits_copy(m))
+	if (divergence_awaits_copy(m) && !FAULT_BREAKS("primary.latest"))
 		ready = partset_common(ready, &pr->active);
 	/* A transfer target still has to win the election. */
 	if (m->consensus != NULL && !pr->is_eligible)
