@@ -42,6 +42,11 @@ BUGS = [
     Bug("takeover.wal", "single", "operations", "export", "objects restart:worker one_step"),
     Bug("messages.every", "single", "processes", "message-lost", "messages proxy-balance=spread"),
     Bug("search.changes", "single", "operations", "search index", "documents"),
+    Bug("takeover.warm", "cache", "operations", "counter", "counters upgrade one_step"),
+    # Gossip
+    Bug("diverged.save", "primary", "failovers", "unsent-write", "history cut one_step"),
+    Bug("primary.unsettled", "slots", "failovers", "confirmed-write", "history cut one_step"),
+    Bug("primary.slow_read", "primary", "failovers", "slow-failover", "slow_read slow_read:all:6,kill_all"),
     # The supervisor
     Bug("health.heartbeat", "single", "processes", "health", "pause:proxy:12 one_step"),
     Bug("settings.rewrite", "single", "access", "access", "change_password:command,stop"),
@@ -67,13 +72,18 @@ def features(planned):
     return words.union(*steps, map(",".join, itertools.product(*steps)))
 
 
+def choose_applications(round_, needs):
+    """The history is costly, so it runs only where it is needed. Other applications' transactions could then hide a hole."""
+    return [name for name in round_["applications"] if (name in needs if "history" in needs else name != "history")]
+
+
 def candidates(bug):
     needs = set(bug.needs.split())
     costly = {"fill", "later_round", "slow_script", "slow_read", "archive"} - needs
     for seed in SEEDS:
         planned = plan.draw(seed, bug.mode, bug.theme)
         if needs <= (words := features(planned)) and not costly & words:
-            yield planned
+            yield planned | {"rounds": [round_ | {"applications": choose_applications(round_, needs)} for round_ in planned["rounds"]]}
 
 
 @pytest.mark.parametrize("bug", BUGS, ids=lambda bug: bug.rule)

@@ -29,7 +29,8 @@ static struct partset find_unanswered(const struct worker_channel *channels, uns
 {
 	struct partset found = { 0 };
 	for (const struct worker_channel *c = channels; c < channels + shards; c++) {
-		if (!c->is_ready || !c->is_polling || now_us < c->polled_us + for_us)
+		if (!c->is_ready || !c->is_polling || now_us < c->polled_us + for_us ||
+		    FAULT_BREAKS("primary.slow_read"))
 			continue;
 		for (unsigned p = c->first; p < c->end; p++)
 			partset_add(&found, p);

@@ -59,7 +59,7 @@ static struct partset find_unsettled(const struct mesh *m)
 {
 	const struct primary *pr = &m->primary;
 	struct partset unsettled = { 0 };
-	if (!pr->is_on || pr->switching_us != 0)
+	if (!pr->is_on || pr->switching_us != 0 || FAULT_BREAKS("primary.unsettled"))
 		return unsettled;
 	/* In strong mode only a write whose reply was an error can be lost (redirect/strong.c). */
 	if (m->consensus != NULL)

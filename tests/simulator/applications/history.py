@@ -94,12 +94,12 @@ class History(Application):
         link.takes_any_error = True  # a node that has become a replica refuses WAIT, as in Redis
         for _ in range(WAIT_TRIES):
             result, = link.exchange([("WAIT", 1, WAIT_MS)])
-            if result.completed is None or self.round.is_over:
-                raise Unknown("unconfirmed")
             if not has_failed(result.reply) and result.reply > 0:
                 for write in writes:
                     write.confirmed = now()
                 break
+            if result.completed is None or self.round.is_over:
+                raise Unknown("unconfirmed")
             loop.sleep(WAIT_MS / 1000 if has_failed(result.reply) else 0)
         link.takes_any_error = False
 

@@ -176,7 +176,7 @@ static void put_diverged(const struct mesh *m, struct buf *entries, uint64_t *te
 	const struct divergence *d = &m->divergence;
 	struct buf history = { 0 };
 	if (partset_is_empty(&d->partitions) || elapsed_us(m, d->grown_us) < SETTLE_US ||
-	    may_find_more(m) || !is_reported(m, &d->partitions))
+	    may_find_more(m) || !is_reported(m, &d->partitions) || FAULT_BREAKS("diverged.save"))
 		return;
 	PARTSET_EACH (p, &d->partitions) {
 		const struct peer_link *l = find_source(m, p);
