@@ -215,7 +215,7 @@ def test_a_full_replica_gives_up_its_backlog_to_catch_up(make_mesh):
     replica, = (node for node in mesh if node is not primary)
     run(primary, *(("SET", f"page:{i % 60}", "x" * 500_000) for i in range(70)))
     confirm(primary, 1)
-    measure(replica, measure(replica, 1 << 30))
+    measure(replica, 54 << 20)  # about 44 MiB are data and processes
     with connection(primary.port) as link:
         assert ask(link, "SET", "next", "x" * 500_000) == "OK" and ask(link, "WAIT", 1, 5000) == 1
 
