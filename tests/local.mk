@@ -273,7 +273,7 @@ AM_TESTS_ENVIRONMENT = \
 MODEL_TESTS += tests/sim/test_mesh tests/sim/test_sim
 MODEL_TESTS += tests/sim/test_moves
 MODEL_TESTS += tests/sim/test_crash
-MODEL_TESTS += tests/sim/test_primary
+MODEL_TESTS += tests/sim/test_primary tests/sim/test_elections
 MODEL_TESTS += tests/sim/test_preferences
 MODEL_TESTS += tests/sim/test_strong
 MODEL_TESTS += tests/sim/test_limits tests/sim/test_links tests/sim/test_unmerged tests/sim/test_whole
@@ -304,6 +304,7 @@ SIMULATOR = \
 	tests/sim/node.c \
 	tests/sim/primary.c \
 	tests/sim/primary.h \
+	tests/sim/primary_cases.h \
 	tests/sim/seeds.h \
 	tests/sim/sim.c \
 	tests/sim/sim.h \
@@ -346,6 +347,8 @@ tests_sim_test_crash_SOURCES = tests/sim/test_crash.c $(SIMULATOR)
 tests_sim_test_crash_LDADD = $(tests_sim_test_mesh_LDADD)
 tests_sim_test_primary_SOURCES = tests/sim/test_primary.c $(SIMULATOR)
 tests_sim_test_primary_LDADD = $(tests_sim_test_mesh_LDADD)
+tests_sim_test_elections_SOURCES = tests/sim/test_elections.c $(SIMULATOR)
+tests_sim_test_elections_LDADD = $(tests_sim_test_mesh_LDADD)
 tests_sim_test_strong_SOURCES = tests/sim/test_strong.c $(SIMULATOR)
 tests_sim_test_strong_LDADD = $(tests_sim_test_mesh_LDADD)
 tests_sim_test_unmerged_SOURCES = tests/sim/test_unmerged.c $(SIMULATOR)

@@ -1,4 +1,5 @@
 """WAIT and WAITAOF confirm a write if and only if it is in the primary's history. In cluster mode connections outlast a failover."""
+import concurrent.futures
 import contextlib
 import re
 import time
@@ -8,6 +9,7 @@ import redis
 
 from harness import await_event
 from support.failover import ask, await_spread, call, connection, fail_over, owner_of, primary_of
+from support.processes import stopped
 
 CONFIRMED = (1, 2, [1, 1], [1, 2])
 
@@ -70,6 +72,40 @@ def test_only_the_connections_that_have_lost_a_write_get_an_error(make_mesh, wai
         for link in blocked, repeating, rewriting, earlier:
             write(link)
             assert ask(link, *wait.split(), 0) in CONFIRMED
+
+
+def test_a_loss_that_is_found_during_an_upgrade_is_reported(make_mesh):
+    """Gossip finds it while it waits for acknowledgements, after the proxy has handed its connections over."""
+    mesh, old, _ = start(make_mesh)
+    rest = [node for node in mesh if node is not old]
+    with connection(old.port) as link, concurrent.futures.ThreadPoolExecutor() as pool:
+        mesh.partition([old], rest, mode="silent")
+        assert ask(link, "SET", "{t}session", "lost") == "OK"
+        await_event("another node has the slot", lambda: any(call(n, "DEL", "{t}session") == 0 for n in rest), every=0.05)
+        upgrade = pool.submit(old.ctl, "upgrade")
+        await_event("the proxy has stopped", lambda: "all proxies have stopped" in old.log(), every=0.005)
+        mesh.heal()
+        upgrade.result()
+        await_event("the slot is back", lambda: call(old, "EXISTS", "{t}session") == 0, every=0.05)
+        assert "UNCERTAIN" in str(ask(link, "WAIT", 1, 0))
+
+
+def test_a_proxy_that_has_missed_a_successor_closes_its_connections(make_mesh):
+    """Without cluster mode, nothing else keeps a WAIT from confirming the lost write."""
+    mesh = make_mesh([1, 1], relayed=True, writers="primary", failover_quorum=1)
+    old = primary_of(mesh)
+    other, = (node for node in mesh if node is not old)
+    with connection(old.port) as link:
+        mesh.partition([old], [other])
+        assert ask(link, "SET", "session", "lost") == "OK"
+        primary_of([other])
+        with stopped(old, "proxy"):
+            mesh.heal()
+            await_event("it is replaced", lambda: "has taken the primary's copy" in old.log(), every=0.02)
+            fail_over(other, "--to", old.node_id)
+        assert call(old, "EXISTS", "session") == 0
+        with pytest.raises(redis.ConnectionError):
+            ask(link, "WAIT", 1, 0)
 
 
 def test_a_failover_that_loses_nothing_gives_no_error(make_mesh):
