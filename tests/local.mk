@@ -1018,6 +1018,7 @@ EXTRA_DIST += \
 	tests/unit/read_string.h \
 	tests/unit/test_keyspace.h \
 	tests/unit/test_log.h \
+	tests/unit/test_log_node.h \
 	tests/unit/test_script.h \
 	tests/unit/test_store.h
 

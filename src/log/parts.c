@@ -40,8 +40,9 @@ void wal_announce_last_part(struct log_words *log)
 	store(&log->announced_key, log->part_key);
 }
 
-/* A place may stand for several parts: they are final in one step, and later than each of them alone
- * would be. Pipelines make many batches, and those that go into one write lose little by that. */
+/* A place may stand for several parts: they are final in one step, and later than each of them
+ * alone would be. Pipelines make many batches, and those that go into one write lose little by
+ * that. */
 static bool joins_last_place(struct log_words *log, uint64_t key, bool is_batch)
 {
 	if (!wal_has_room_for_part(log) || (wal_is_in_batch(log) && key == log->part_key))

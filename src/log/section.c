@@ -135,7 +135,7 @@ uint32_t wal_section_begin(struct wal_sectioner *s, struct shard *sh, uint64_t l
 	if (s->peers == NULL)
 		return 0;
 	if (wal_is_in_batch(log) && (j->shards == 0 || key == log->part_key)) {
-		/* Requests of other rings that run within a batch arrived before its publication. */
+		/* Other rings' requests within a batch arrived before its publication. */
 		s->is_current = false;
 		if (!s->is_forced)
 			return 0;

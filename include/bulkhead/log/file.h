@@ -84,8 +84,8 @@ int wal_write_mark(const struct wal_io *io, const struct wal_file *f, uint64_t s
 		   uint32_t salt);
 /* Sets *ret to 0 if the file has no valid mark. */
 int wal_read_salt(const struct wal_io *io, const struct wal_file *f, uint32_t *ret);
-/* Records the point at which recovery has truncated the log (wal_reach.complete). It must be durable
- * by the time that the head takes effect. */
+/* Records the point at which recovery has truncated the log (wal_reach.complete). It must be
+ * durable by the time that the head takes effect. */
 int wal_write_complete(const struct wal_io *io, const struct wal_file *f,
 		       const struct log_point *point);
 /* Leaves *ret alone if the file has none. */

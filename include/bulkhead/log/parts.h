@@ -59,8 +59,8 @@ static inline void wal_announce_part(struct log_words *log, uint64_t committed_k
 }
 
 /* Between transactions: moves log->stable as far as possible, up to `limit` (wal_needs_met()); but
- * not before the node's start is complete, as other shards may not have on their disks yet what all have kept. Returns the shards
- * that may go on by what has changed here. Worker. */
+ * not before the node's start is complete, as other shards may not have on their disks yet what all
+ * have kept. Returns the shards that may go on by what has changed here. Worker. */
 uint64_t wal_settle(struct shardpage *page, const struct wal_peers *peers, uint64_t limit);
 /* Is everything before the position on the disk, and will a start keep it? A checkpoint counts only
  * when that holds for its cut. Any process. */

@@ -18,8 +18,9 @@ static bool is_logged_batch(const struct request_head *head)
 	return head->kind == REQUEST_BATCH_END && head->shards != 0;
 }
 
-/* To the next multi, or end of a logged batch, from the position on. What the worker has consumed, the proxy may have written
- * over; so a record counts only if it still was not consumed after it had been read. */
+/* To the next multi, or end of a logged batch, from the position on. What the worker has consumed,
+ * the proxy may have written over; so a record counts only if it still was not consumed after it
+ * had been read. */
 static void seek(struct cursor *c)
 {
 	while (c->position < c->tail) {

@@ -40,8 +40,8 @@ static inline void batch_note_write(struct client *c, uint64_t shards)
 /* Returns true if the first of these shards is neither down nor busy with a script. */
 bool batch_is_ready(uint64_t shards);
 
-/* Returns true if c's write to `shards` must wait for c's replies instead of a link: a shard that is
- * busy or down would keep the other one's WAL from becoming durable. */
+/* Returns true if c's write to `shards` must wait for c's replies instead of a link: a shard that
+ * is busy or down would keep the other one's WAL from becoming durable. */
 static inline bool batch_cannot_link(const struct client *c, uint64_t shards)
 {
 	return batch_needs_link(c, shards) &&

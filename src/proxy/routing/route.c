@@ -173,17 +173,6 @@ static enum dispatch_result route_member(struct client *c, const struct command 
 
 /* ---- one shard ---- */
 
-/* Orders the draft after c's previous request, and a write after c's previous one in the WALs too.
- * False: c must be parked. */
-static inline bool keep_order(struct client *c, const struct command *cmd, const struct draft *d)
-{
-	if (batch_is_needed(c, 1ull << d->shard) &&
-	    !(batch_cover_previous(c) && batch_join(c, d->shard, draft_record_bytes(d))))
-		return false;
-	return !batch_needs_link(c, 1ull << d->shard) || !command_is_logged(cmd) ||
-	       batch_link(c, d->shard, draft_record_bytes(d));
-}
-
 /* Sends the draft, for which everything is secured. */
 static inline struct pending *send_single(struct client *c, const struct command *cmd,
 					  uint32_t flags, const struct draft *d, bool is_quiet,
@@ -263,7 +252,7 @@ static enum dispatch_result route_to_one(struct client *c, const struct command 
 	c->waits_for = shard;
 	if (may_wait && blocked_must_queue(shard))
 		return DISPATCH_PARK;
-	if (!keep_order(c, cmd, &d) || !draft_secure(c, &d, 1, &t, &c->waits_for))
+	if (!draft_keep_order(c, cmd, &d) || !draft_secure(c, &d, 1, &t, &c->waits_for))
 		return DISPATCH_PARK;
 	struct request_head head;
 	const struct peek *empty = may_wait ? peek_if_quiet(c, cmd, shard, argc, argv) : NULL;
@@ -331,7 +320,7 @@ static bool route_plain(struct client *c, const struct command *cmd, uint32_t ar
 	const unsigned partition = key_partition(argv[1].ptr, argv[1].len);
 	d.shard = partition_shard(partition, proxy.shard_count);
 	if (shards_refusal(d.shard) || !draft_is_inline(&d) ||
-	    batch_cannot_link(c, 1ull << d.shard) || !keep_order(c, cmd, &d) ||
+	    batch_cannot_link(c, 1ull << d.shard) || !draft_keep_order(c, cmd, &d) ||
 	    !draft_fits_ring(&d, true))
 		return false;
 	struct request_head head;

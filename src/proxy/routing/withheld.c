@@ -1,6 +1,7 @@
 /* Recovery keeps a cut (log/cut.h). While one shard has logged its part of a cross-shard operation
  * and another has not, that cut would lack the part and all that follows it. So the replies that
- * the shards publish meanwhile stay in their rings until the operation is in all its logs (ADR 241).
+ * the shards publish meanwhile stay in their rings until the operation is in all its logs (ADR
+ * 241).
  *
  * That usually takes microseconds. For a shard that is down or busy, the escrow ends the wait
  * (jobs/escrow.c). No timeout does.

@@ -1,4 +1,4 @@
-/* Withholds replies that the death of all processes could still undo. Proxy only; nothing blocks. */
+/* Withholds replies that the death of all processes could undo. Proxy only; nothing blocks. */
 #ifndef BULKHEAD_PROXY_ROUTING_WITHHELD_H
 #define BULKHEAD_PROXY_ROUTING_WITHHELD_H
 
