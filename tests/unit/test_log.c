@@ -95,6 +95,66 @@ static void fail_at_steps(uint64_t seed, uint64_t apart)
 	}
 }
 
+/* Of an operation that was published before any reply. */
+static void run_part(unsigned shard, uint64_t key, uint64_t mask)
+{
+	tx_begin(&node[shard].h.sh);
+	commit_part(&node[shard], key, mask, false);
+	write_some(&node[shard], true);
+}
+
+/* Two shards run an operation after the third has replied behind a later one, which stays
+ * incomplete. The first start truncates what their sections need, and the second finds it gone. */
+static void start_twice_after_a_lag(uint64_t seed)
+{
+	open_node(seed, 3);
+	start_well();
+	run_part(2, 2 << 8, 05);
+	reply(&node[2]);
+	run_part(0, 1 << 8, 03);
+	run_part(1, 1 << 8, 03);
+	for (unsigned life = 0; life < 2; life++) {
+		end_life(false);
+		start_well();
+	}
+	ck_assert(log_of(&node[0])->last_key != 0 && log_of(&node[2])->last_key == 0);
+	end_life(false);
+	end_node();
+}
+
+/* A checkpoint has an operation whose other part needs a write that a power failure loses. */
+static void save_before_a_lag(uint64_t seed)
+{
+	open_node(seed, 3);
+	start_well();
+	operations[operation_count++] =
+		(struct operation){ log_of(&node[0])->key_base + (1 << 8), 03 };
+	run_part(0, 1 << 8, 03);
+	save(&node[0]);
+	for (uint64_t end = log_of(&node[2])->end; end == log_of(&node[2])->end;)
+		change_alone(&node[2]);
+	reply(&node[2]);
+	run_part(1, 1 << 8, 03);
+	while (node[0].save != SAVE_RESTS) {
+		write_some(&node[0], true);
+		go_on_saving(&node[0]);
+	}
+	end_life(true);
+	start_well();
+	end_life(false);
+	end_node();
+}
+
+START_TEST(test_log_needs_may_reach_beyond_the_cut)
+{
+	for (uint64_t seed = 1; seed <= 5; seed++) {
+		start_twice_after_a_lag(seed);
+		save_before_a_lag(seed);
+	}
+	sim_end();
+}
+END_TEST
+
 START_TEST(test_log_survives_power_loss)
 {
 	uint64_t first = first_seed(1);
@@ -413,6 +473,8 @@ static void run_seeds(void)
 {
 	for (uint64_t seed = 1; seed <= last_seed; seed++) {
 		fprintf(stderr, " %" PRIu64, seed);
+		start_twice_after_a_lag(seed);
+		save_before_a_lag(seed);
 		run_history(seed, rule->shards, rule->errors);
 		fail_at_steps(seed, 8);
 	}
@@ -481,6 +543,7 @@ int main(void)
 		TEST(test_log_many_operations_are_judged_at_once),
 		TEST(test_log_every_operation_waits_for_other_disks),
 		TEST(test_log_needs_wait_for_other_disks),
+		TEST(test_log_needs_may_reach_beyond_the_cut),
 		TEST(test_log_can_be_read_while_it_is_written),
 		TEST_SLOW(test_log_survives_power_loss),
 		TEST_SLOW(test_log_survives_a_failing_disk),
