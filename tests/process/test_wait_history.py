@@ -83,7 +83,7 @@ def test_a_loss_that_is_found_during_an_upgrade_is_reported(make_mesh):
         assert ask(link, "SET", "{t}session", "lost") == "OK"
         await_event("another node has the slot", lambda: any(call(n, "DEL", "{t}session") == 0 for n in rest), every=0.05)
         upgrade = pool.submit(old.ctl, "upgrade")
-        await_event("the proxy has stopped", lambda: "all proxies have stopped" in old.log(), every=0.005)
+        await_event("the proxy has stopped", lambda: "connections for its successor" in old.log(), every=0.005)
         mesh.heal()
         upgrade.result()
         await_event("the slot is back", lambda: call(old, "EXISTS", "{t}session") == 0, every=0.05)
