@@ -149,6 +149,19 @@ def test_a_reply_that_is_not_withheld_is_noticed(make_cluster, fault_programs):
     assert not survives_behind_a_missing_part(node, "MSET")
 
 
+@pytest.mark.parametrize("rule, found", [("", None), ("cut.link", "1")])
+def test_a_kill_drops_the_rest_of_an_incomplete_batch(make_cluster, fault_programs, rule, found):
+    node = make_cluster(shards=2, programs=fault_programs, environment={"BULKHEAD_BREAK": rule}, **logged())
+    (there,), (here,) = node.keys_on(1, 1), node.keys_on(0, 1)
+    with stopped(node, "worker", 1):
+        node.connect().sendall(resp("SET", there, 1) + resp("SET", here, 1))
+        await_event("the second write is in a file",
+                    lambda: any(here.encode() in path.read_bytes() for path in (node.directory / "wal/shard-0").iterdir()))
+        kill_everything(node)
+    node.start_again()
+    assert node.client().mget(there, here) == [None, found]
+
+
 def test_a_slow_script_delays_the_other_shards_once(make_cluster):
     """Its shard has unsynced writes, and a pipeline's batch is open on it."""
     node = make_cluster(shards=2, **logged("no"))
