@@ -55,6 +55,12 @@ static bool is_ahead_of(const struct mesh_partition *part, const struct peer_lin
 	       !stored_includes(&l->report.latest[p], &part->fed);
 }
 
+/* A round that gossip has given up is not in `fed`, yet a busy worker may still merge it. */
+static bool may_merge_round(const struct group *g, const struct worker_channel *channel)
+{
+	return g->has_open_round && channel->is_ready;
+}
+
 /* Returns the link to the node that a failover has named, until that takes writes. */
 static const struct peer_link *find_successor(const struct mesh *m, unsigned p)
 {
@@ -93,7 +99,7 @@ struct partset busy_unreported(const struct mesh *m)
 		if (l != NULL && leader_of(m, p)->reason != REASON_FORCED &&
 		    !terms_has_diverged(m, l, p) &&
 		    !report_is_unsynced(m, &l->push.cursor[part->channel->shard]) &&
-		    has_unreported(part, l, p))
+		    (has_unreported(part, l, p) || may_merge_round(&m->group, part->channel)))
 			partset_add(&unreported, p);
 	}
 	const struct partset named = partset_common(unreported, &m->primary.named);
@@ -111,7 +117,8 @@ static bool is_needed_for(const struct mesh *m, unsigned p)
 		return true;
 	if (!partset_has(&m->primary.vacant, p)) {
 		const struct peer_link *l = find_successor(m, p);
-		return l != NULL && l->report.has_arrived && is_ahead_of(part, l, p);
+		return l != NULL && l->report.has_arrived &&
+		       (is_ahead_of(part, l, p) || may_merge_round(&m->group, part->channel));
 	}
 	if (election_best_peer(m, p) != 0)
 		return false;
