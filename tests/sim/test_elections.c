@@ -105,6 +105,22 @@ static void fetch_a_write_behind_a_slow_read(void)
 	finish_reads(1);
 }
 
+/* Only node 3 gets the last transaction, and gives up the round in which its workers merge it. */
+static void fetch_a_round_behind_a_slow_read(void)
+{
+	unsigned far_tag = 1;
+	start_with_a(3);
+	while (node_worker(a, sim.tag[far_tag].partition) == worker_of(a))
+		ck_assert_uint_lt(++far_tag, sim.tags);
+	begin_slow_read(c);
+	network_cut(a, b);
+	(void)workload_begin_cross_shard(a, 0, far_tag, 0);
+	sim_run(1500 * MS);
+	node_kill_gossip(a, 8 * SECOND);
+	(void)await_successor();
+	finish_reads(1);
+}
+
 static void force_past_a_slow_read(void)
 {
 	lose_the_primary_beside_an_unapplied_write();
@@ -230,11 +246,11 @@ static void find_when_writes_were_lost(void)
 }
 
 static void (*const cases[])(void) = {
-	fail_over_beside_slow_reads,         hand_over_beside_slow_reads,
-	fetch_a_write_behind_a_slow_read,    force_past_a_slow_read,
-	replace_a_successor_that_turns_busy, wait_for_the_primarys_shard,
-	pass_over_only_unsynced_writes,      settle_writes_after_a_handover,
-	find_when_writes_were_lost,
+	fail_over_beside_slow_reads,      hand_over_beside_slow_reads,
+	fetch_a_write_behind_a_slow_read, fetch_a_round_behind_a_slow_read,
+	force_past_a_slow_read,           replace_a_successor_that_turns_busy,
+	wait_for_the_primarys_shard,      pass_over_only_unsynced_writes,
+	settle_writes_after_a_handover,   find_when_writes_were_lost,
 };
 
 START_TEST(test_elections_cases)
