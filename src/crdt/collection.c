@@ -522,7 +522,10 @@ static uint64_t digest_value(const struct object *o, struct digest *d, uint64_t 
 
 static void digest_slot(const struct object *o, struct slot *s, void *arg)
 {
-	uint64_t hash = digest_items(digest_bytes(arg, s->exists, s->member), &s->cell);
+	const struct digest *d = arg;
+	uint64_t hash = digest_bytes(arg, s->exists, s->member);
+	if (!d->is_plain)
+		hash = digest_items(hash, &s->cell);
 	CELL_EACH (item, &s->cell) {
 		if (item->kind == ITEM_VALUE && item != cell_sole_value(&s->cell))
 			hash = digest_value(o, arg, hash, item->value);

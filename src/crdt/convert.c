@@ -1,9 +1,12 @@
-/* Gives dots to the data of a standalone node. A small value is written again as a client would
- * write it. A large one stays where it is, and gets its dots and metadata in pieces.
+/* Gives dots to the data of a standalone node, or of a plain partition. A small value is written
+ * again as a client would write it. A large one stays where it is, and gets its dots and metadata in
+ * pieces.
  *
  * Invariant: converting a value twice does no harm, so a conversion that was interrupted starts
  * over. Peers never get its deltas, only the result, by state sync.
  */
+#include "convert.h"
+
 #include "bulkhead/crdt/backlog.h"
 #include "bulkhead/store/dots.h"
 #include "bulkhead/store/scripts.h"
@@ -48,16 +51,26 @@ static enum refusal convert_large(struct replica *r, void *arg)
 	return REFUSAL_NONE;
 }
 
+static void end_conversion(struct replica *r, struct conversion *c)
+{
+	unsigned membership = replicated_membership(r->sh) | MEMBERSHIP_CONVERTED;
+	c->is_done = true;
+	if (c->is_of_plain)
+		return;
+	for (unsigned db = 0; db < BH_MEMBER_DBS; db++)
+		membership |= keyspace_count(r->sh, db) > 0 ? MEMBERSHIP_HAD_DATA : 0;
+	replica_mut_membership(r, membership);
+}
+
 static enum refusal convert_bucket(struct replica *r, void *arg)
 {
 	struct conversion *c = arg;
 	struct shard *sh = r->sh;
 	struct bucket b = { .names = replica_buffer(r) };
-	if (!walk_next(r, &c->walk, WALK_VISIBLE, &b)) {
-		unsigned membership = replicated_membership(sh) | MEMBERSHIP_CONVERTED;
-		for (unsigned db = 0; db < BH_MEMBER_DBS; db++)
-			membership |= keyspace_count(sh, db) > 0 ? MEMBERSHIP_HAD_DATA : 0;
-		replica_mut_membership(r, membership);
+	if (!walk_next(r, &c->walk, WALK_VISIBLE, &b) ||
+	    (c->is_of_plain && b.partition != c->partition)) {
+		end_conversion(r, c);
+		return REFUSAL_NONE;
 	}
 	c->db = b.db;
 	c->partition = b.partition;
@@ -83,5 +96,37 @@ enum refusal replica_convert(struct replica *r, bool *ret_more)
 	enum refusal refusal = replica_transact(r, is_large ? convert_large : convert_bucket, c);
 	if (is_large || (replicated_membership(r->sh) & MEMBERSHIP_HAD_DATA))
 		backlog_reset(r->sh, r->config.backlog_bytes);
+	return refusal;
+}
+
+/* The partition is still plain for the peers, so no delta may tell them of the conversion. */
+static enum refusal convert_silently(struct replica *r, void *arg)
+{
+	struct conversion *c = arg;
+	const enum refusal refusal = c->large.len > 0 ? convert_large(r, c) : convert_bucket(r, c);
+	buf_clear(&r->sh->recording.ops);
+	return refusal;
+}
+
+enum refusal convert_pause(struct replica *r)
+{
+	return r->config.pause_conversion != NULL ? r->config.pause_conversion(r->config.context)
+						  : REFUSAL_NONE;
+}
+
+enum refusal convert_partition(struct replica *r, unsigned partition)
+{
+	struct conversion *c = &r->conversion;
+	enum refusal refusal = REFUSAL_NONE;
+	buf_free(&c->large);
+	*c = (struct conversion){ .is_of_plain = true,
+				  .walk.table = (partition - r->first) * BH_MEMBER_DBS,
+				  .partition = partition };
+	while (refusal == REFUSAL_NONE && !c->is_done) {
+		refusal = replica_transact(r, convert_silently, c);
+		if (refusal == REFUSAL_NONE)
+			refusal = convert_pause(r);
+	}
+	c->is_of_plain = false;
 	return refusal;
 }

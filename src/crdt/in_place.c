@@ -18,6 +18,7 @@
 #include "merge/merge.h"
 #include "merge/transact.h"
 #include "object/dirty.h"
+#include "plain/form.h"
 
 struct request {
 	unsigned partition;
@@ -67,6 +68,14 @@ static enum refusal put_mark(struct replica *r, void *arg)
 	return REFUSAL_NONE;
 }
 
+static enum refusal put_first_mark(struct replica *r, void *arg)
+{
+	const struct request *q = arg;
+	if (!vector_is_plain(&q->mark.goal))
+		form_keep_metadata(r);
+	return put_mark(r, arg);
+}
+
 static enum refusal begin(struct replica *r, struct request *q)
 {
 	const struct comparison *c = compare_find(r, q->partition, q->id, DIFF_SPOOLED);
@@ -87,7 +96,7 @@ static enum refusal begin(struct replica *r, struct request *q)
 		source_cancel(r, q->partition);
 		receiver_cancel(r, q->partition);
 		receiver_maintain(r);
-		refusal = replica_transact(r, put_mark, q);
+		refusal = replica_transact(r, put_first_mark, q);
 	}
 	compare_cancel(r, q->partition);
 	unfinished_refresh(r);

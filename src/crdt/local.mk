@@ -33,6 +33,7 @@ src_crdt_libcrdt_a_SOURCES = \
 	src/crdt/merge/assembly.c \
 	src/crdt/merge/digest_key.c \
 	src/crdt/merge/drop.c \
+	src/crdt/merge/events.c \
 	src/crdt/merge/merge.c \
 	src/crdt/merge/prune_ops.c \
 	src/crdt/merge/record.c \
@@ -58,6 +59,9 @@ src_crdt_libcrdt_a_SOURCES = \
 	src/crdt/object/term.c \
 	src/crdt/object/walk.c \
 	src/crdt/partition.c \
+	src/crdt/plain/effects.c \
+	src/crdt/plain/form.c \
+	src/crdt/plain/shed.c \
 	src/crdt/relocate.c \
 	src/crdt/replica.c \
 	src/crdt/round.c \

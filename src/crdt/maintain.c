@@ -22,6 +22,8 @@
 #include "object/retention.h"
 #include "object/scratch.h"
 #include "object/walk.h"
+#include "plain/form.h"
+#include "plain/shed.h"
 #include "replica-local.h"
 #include "types/string/crdt/patch.h"
 #include "upgrade.h"
@@ -135,6 +137,10 @@ static void sweep_key(struct replica *r, struct sampling *s, unsigned db, struct
 {
 	unsigned mark = replica_mark(r);
 	uint64_t dot = 0;
+	if (replica_is_plain(r, k.partition)) {
+		s->sweep.seen++;
+		return;
+	}
 	if (s->hidden == HIDDEN_PATCHES)
 		k = key_of_derived(&k, &dot);
 	struct object o =
@@ -189,13 +195,17 @@ bool replica_maintain(struct replica *r)
 	source_maintain(r);
 	receiver_maintain(r);
 	compare_maintain(r);
-	has_more |= fold_metadata(r);
+	form_review(r);
+	if (replicated_keeps_metadata(r->sh))
+		has_more |= fold_metadata(r);
 	if (r->trial.is_open)
 		return has_more; /* a sweep takes a stamp, which would end the trial */
 	for (unsigned p = r->first; p < r->end; p++) {
 		if (replica_may_write(r, p) && merge_from(r, p) != 0)
 			(void)replica_transact(r, merge_epochs, &p);
 	}
+	if (!replicated_keeps_metadata(r->sh))
+		return shed_step(r) || has_more;
 	for (unsigned type = 0; type < TYPE__COUNT; type++) {
 		if (r->types[type]->sweep != NULL)
 			has_more |= sweep_table(r, HIDDEN_META + type, &r->sweeps[type]);

@@ -11,6 +11,7 @@
 #include "merge/record.h"
 #include "merge/transact.h"
 #include "object/stamps.h"
+#include "plain/form.h"
 #include "replica-local.h"
 
 static enum refusal claim(struct replica *r, void *arg)
@@ -22,7 +23,7 @@ static enum refusal claim(struct replica *r, void *arg)
 
 void replica_claim(struct replica *r, unsigned partition)
 {
-	if (replica_own_last(r, partition) == 0)
+	if (replica_own_last(r, partition) == 0 && !replica_is_plain(r, partition))
 		(void)replica_transact(r, claim, &partition);
 }
 
@@ -38,12 +39,15 @@ static enum refusal mark_term(struct replica *r, void *arg)
 	return REFUSAL_NONE;
 }
 
-void replica_mark_term(struct replica *r, unsigned partition, uint64_t term)
+enum refusal replica_mark_term(struct replica *r, unsigned partition, uint64_t term)
 {
 	const struct vector *v = replicated_vector(r->sh, partition);
-	if (term > vector_term(v) && v->count < VECTOR_SPANS_MAX - 1)
-		(void)replica_transact(r, mark_term,
-				       &(struct marking){ partition, term_span(term) });
+	if (term <= vector_term(v) || v->count >= VECTOR_SPANS_MAX - 1)
+		return REFUSAL_NONE;
+	if (term_is_plain(term) != vector_is_plain(v))
+		return form_change(r, partition, term);
+	(void)replica_transact(r, mark_term, &(struct marking){ partition, term_span(term) });
+	return REFUSAL_NONE;
 }
 
 static enum refusal drop(struct replica *r, void *arg)

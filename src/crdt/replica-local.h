@@ -4,6 +4,7 @@
 
 #include "bulkhead/crdt/delta.h"
 #include "bulkhead/crdt/replica.h"
+#include "bulkhead/crdt/term.h"
 #include "bulkhead/store/channel_counts.h"
 #include "bulkhead/store/compact.h"
 #include "bulkhead/store/tx.h"
@@ -46,7 +47,15 @@ struct retention {
 	} member[VECTOR_SPANS_MAX];
 };
 
+/* A place in the visible and hidden databases of a partition (plain/shed.c). */
+struct shedding {
+	unsigned partition, db;
+	uint64_t cursor;
+};
+
 struct conversion {
+	bool is_of_plain; /* it converts `partition`, which is plain; otherwise standalone data */
+	bool is_done;
 	struct walk walk;
 	/* The large values of the last bucket, as byte strings, and the place in the first. */
 	struct buf large;
@@ -125,6 +134,8 @@ struct replica {
 	} recent[RECENT_DEPTHS]; /* object/recent.c */
 	/* background work */
 	struct conversion conversion;
+	struct shedding shedding;
+	uint64_t reformed_keys; /* in the partitions that have changed their form since the poll */
 	struct walk sharing, sweeps[TYPE__COUNT], patch_sweep;
 	uint64_t samples;
 	struct audit *audit[BH_PARTITIONS]; /* NULL: none is under way */
@@ -148,6 +159,13 @@ static inline uint64_t conversion_elements(const struct replica *r)
 static inline bool replica_owns(const struct replica *r, unsigned partition)
 {
 	return partition >= r->first && partition < r->end;
+}
+
+/* A partition that is being converted records like a mergeable one. */
+static inline bool replica_is_plain(const struct replica *r, unsigned partition)
+{
+	return vector_is_plain(replicated_vector(r->sh, partition)) &&
+	       !(r->conversion.is_of_plain && r->conversion.partition == partition);
 }
 
 /* In strong mode only the primary issues deltas. Any other node's would be void. */

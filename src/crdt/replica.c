@@ -20,6 +20,7 @@
 #include "object/retention.h"
 #include "object/stamps.h"
 #include "object/subscribers.h"
+#include "plain/form.h"
 #include "registry.h"
 #include "replica-local.h"
 #include "round-local.h"
@@ -63,6 +64,8 @@ struct replica *replica_create(struct shard *sh, const struct replica_config *co
 	retention_init(r);
 	subscribers_init(r);
 	record_attach(r);
+	r->shedding.partition = r->first;
+	form_review(r);
 	return r;
 }
 

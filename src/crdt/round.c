@@ -66,12 +66,15 @@ enum round_state round_check(const struct replica *r, uint64_t *ret_key)
 		return ROUND_UNDECIDED;
 	const struct shardpage *const *pages = r->config.host->pages;
 	uint64_t number = load(&r->sh->page->round.staged), key = 0;
+	const bool is_alone = load(&r->sh->page->round.is_alone);
+	const unsigned first = is_alone ? r->sh->index : 0;
+	const unsigned end = is_alone ? first + 1 : r->config.shards;
 	atomic_thread_fence(memory_order_seq_cst);
-	for (unsigned i = 0; i < r->config.shards; i++) {
+	for (unsigned i = first; i < end; i++) {
 		if (load(&pages[i]->round.staged) != number && !FAULT_BREAKS("causal.vote"))
 			return ROUND_UNDECIDED;
 	}
-	for (unsigned i = 0; i < r->config.shards; i++) {
+	for (unsigned i = first; i < end; i++) {
 		if (load(&pages[i]->round.bounded) != load(&pages[i]->round.staged))
 			return ROUND_DECIDING;
 		uint64_t bound = load(&pages[i]->round.bound);
@@ -167,7 +170,7 @@ void round_stage(struct replica *r, struct wire *in, enum refusal pressure, stru
 {
 	struct round_words *words = &r->sh->page->round;
 	uint64_t number = wire_u64(in), verifies = wire_u64(in);
-	const bool closes = wire_u8(in) != 0;
+	const unsigned flags = wire_u8(in);
 	const struct cut_id cut = wire_cut_id(in);
 	const uint64_t leads = wire_u64(in);
 	const struct slice items = { in->at, in->left };
@@ -184,7 +187,8 @@ void round_stage(struct replica *r, struct wire *in, enum refusal pressure, stru
 	words->bytes = copy_items(r, items);
 	words->published = 0;
 	words->verifies = verifies;
-	words->closes = closes;
+	words->closes = flags & 1;
+	store(&words->is_alone, flags >> 1);
 	words->cut = cut;
 	words->leads = leads;
 	if (!r->config.has_gate && !FAULT_BREAKS("whole.log"))

@@ -96,6 +96,7 @@ static void serve_poll(struct replica *r, struct wire *in, struct buf *out)
 	const uint64_t clock_ms = replica_promise_clock(r);
 	r->unsent = wire_u64(in);
 	r->poll_flags = wire_u8(in);
+	r->reformed_keys = 0;
 	assembly_sweep(r);
 	backlog_publish(sh);
 	unfinished_report(r, out);
@@ -205,12 +206,13 @@ static void serve_claim(struct replica *r, struct wire *in)
 		replica_claim(r, partition);
 }
 
-static void serve_term(struct replica *r, struct wire *in)
+static void serve_term(struct replica *r, struct wire *in, struct buf *out)
 {
 	const unsigned partition = wire_u8(in);
 	const uint64_t term = wire_varint(in);
 	if (wire_require(in, replica_owns(r, partition) && term > 0 && term <= TERM_MAX))
-		replica_mark_term(r, partition, term);
+		serve_put_refusal(r, WORKER_TERM, partition, replica_mark_term(r, partition, term),
+				  out);
 }
 
 static void serve_drop(struct replica *r, struct wire *in, struct buf *out)
@@ -292,7 +294,7 @@ bool replica_serve(struct replica *r, struct slice message, enum refusal pressur
 		serve_claim(r, &in);
 		break;
 	case WORKER_TERM:
-		serve_term(r, &in);
+		serve_term(r, &in, out);
 		break;
 	case WORKER_DROP:
 		serve_drop(r, &in, out);

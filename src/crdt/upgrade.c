@@ -30,6 +30,8 @@ static enum refusal share_bucket(struct replica *r, void *arg)
 	if (!walk_next(r, &r->sharing, HIDDEN_META + TYPE_STREAM, &b))
 		mut_membership(sh, replicated_membership(sh) | MEMBERSHIP_GROUPS_SHARED,
 			       r->config.node_id);
+	else if (replica_is_plain(r, b.partition))
+		return REFUSAL_NONE;
 	sh->tx.fixed_stamp = tx_stamp(sh);
 	for (struct wire in = wire_of(slice_of_buf(b.names)); in.left > 0;) {
 		const struct key k = key_in_partition(b.partition, wire_bytes(&in));

@@ -148,12 +148,9 @@ static bool apply(struct shard *sh, const struct effect *e)
 	}
 }
 
-bool effect_apply(struct shard *sh, const struct effect *e)
+bool effect_redo(struct shard *sh, const struct effect *e)
 {
-	struct effect_sink *sink = sh->sink;
 	uint64_t now_ms = sh->now_ms, then_ms = tx_stamp_ms(e->stamp);
-	BH_ASSERT(effect_is_valid(e));
-	sh->sink = NULL; /* the mutators would emit their own stamps */
 	if (then_ms < now_ms)
 		sh->now_ms = then_ms; /* that is when the key was used */
 	uint64_t fixed_stamp = sh->tx.fixed_stamp;
@@ -161,11 +158,19 @@ bool effect_apply(struct shard *sh, const struct effect *e)
 	bool fits = apply(sh, e);
 	sh->tx.fixed_stamp = fixed_stamp;
 	sh->now_ms = now_ms;
+	if (fits)
+		tx_stamp_seen(sh, e->stamp);
+	return fits;
+}
+
+bool effect_apply(struct shard *sh, const struct effect *e)
+{
+	struct effect_sink *sink = sh->sink;
+	BH_ASSERT(effect_is_valid(e));
+	sh->sink = NULL;
+	bool fits = effect_redo(sh, e);
 	sh->sink = sink;
-	if (!fits)
-		return false;
-	tx_stamp_seen(sh, e->stamp);
-	if (sink)
+	if (fits && sink)
 		sink->emit(sink, e);
-	return true;
+	return fits;
 }

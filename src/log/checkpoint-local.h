@@ -129,6 +129,7 @@ struct checkpoint {
 	unsigned shard, shards; /* that the file is for; of the node */
 	/* It is the copy of one partition, `first`. Else it has all, and their staged databases. */
 	bool is_partition;
+	bool omits_metadata; /* that copy has neither hidden databases nor dots */
 	unsigned first, end;
 	uint64_t *followed, followed_max; /* the [tx] word, and the limit of `heard` */
 	/* Effects on what had been written when they came. The first `told` bytes are in the

@@ -122,6 +122,8 @@ static bool concerns_written(const struct checkpoint *c, const struct effect *e)
 		       (e->kind == EFFECT_MEMBERSHIP && !c->is_partition);
 	if (c->is_partition && (e->partition != c->first || e->db >= STAGED_DB))
 		return false;
+	if (c->omits_metadata && e->db >= BH_DBS && e->db != EFFECT_ALL_DBS)
+		return false;
 	if (e->kind == EFFECT_VECTOR_ADD)
 		return false; /* vectors are written at the end */
 	if (e->kind == EFFECT_PARTITION_DROP || e->kind == EFFECT_FLUSH)
@@ -312,7 +314,7 @@ static bool follow(struct checkpoint *c, uint64_t bytes)
 static void next_table(struct checkpoint *c)
 {
 	unsigned rows = c->is_partition ? ALL_DBS : STAGED_DBS_END;
-	if (c->sh->arena->root->replicated[c->partition].hidden == NULL)
+	if (c->omits_metadata || c->sh->arena->root->replicated[c->partition].hidden == NULL)
 		rows = BH_DBS;
 	c->position = 0;
 	c->has_last = false;
@@ -408,8 +410,8 @@ static bool write_image(struct checkpoint *c, unsigned db, unsigned partition,
 	struct key k = { .partition = (uint8_t)partition };
 	if (!is_whole(e) || !image_of(e, &c->scratch, &image))
 		return false;
-	if (replicated_membership(c->sh) == 0)
-		image.dot_count = 0; /* those of a conversion that is being undone */
+	if (c->omits_metadata || !replicated_keeps_metadata(c->sh))
+		image.dot_count = 0; /* those that are left from when it did */
 	k.ptr = entry_key(named, &k.len);
 	struct effect set = checkpoint_effect(db, &k, e);
 	set.kind = EFFECT_IMAGE_SET;
@@ -529,7 +531,7 @@ struct checkpoint *checkpoint_begin_share(struct shard *sh, unsigned shard, unsi
 }
 
 struct checkpoint *checkpoint_begin_partition(struct shard *sh, unsigned partition, unsigned slot,
-					      uint64_t followed_max)
+					      uint64_t followed_max, bool omits_metadata)
 {
 	BH_ASSERT(partition < BH_PARTITIONS && slot < PARTITION_COPIES_MAX);
 	struct checkpoint *c = begin(sh, &sh->arena->root->followed[slot]);
@@ -537,6 +539,7 @@ struct checkpoint *checkpoint_begin_partition(struct shard *sh, unsigned partiti
 	c->first = c->partition = partition;
 	c->end = partition + 1;
 	c->followed_max = followed_max;
+	c->omits_metadata = omits_metadata;
 	return c;
 }
 

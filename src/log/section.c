@@ -7,7 +7,7 @@
 #include "bulkhead/base/fault.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/log/frame.h"
-#include "bulkhead/store/shard.h"
+#include "bulkhead/store/replicated.h"
 
 static uint64_t load(const _Atomic uint64_t *word)
 {
@@ -150,6 +150,8 @@ uint32_t wal_section_begin(struct wal_sectioner *s, struct shard *sh, uint64_t l
 	publish_point(log, opening.point);
 	opening.need_count = read_needs(s, lsn, needs);
 	wal_frame_add_opening(&j->frame, &opening);
+	if (sh->recording.recorder != NULL)
+		sh->recording.recorder->section_begun(sh, opening.point);
 	s->is_current = opening.point.count != 0;
 	s->inside = lsn + 1;
 	return WAL_FRAME_HAS_POINT;

@@ -25,6 +25,7 @@ struct split {
 	struct colocate_rule source_rule, target_rule;
 	bool moves_keys; /* those differ */
 	bool is_outdated;
+	unsigned voided_membership; /* the bits that no target may have */
 	struct buf moving; /* the block's struct effect, while the sources' rule is in use */
 	struct split_source {
 		unsigned index;
@@ -191,6 +192,16 @@ static void pass_moving(struct split *s)
 	buf_clear(&s->moving);
 }
 
+/* Only a member's shard loads metadata. If one source has some, its targets must keep it. */
+static void pass_membership(struct split *s, const struct split_source *from, struct effect e)
+{
+	if (!(e.offset & MEMBERSHIP_PLAIN))
+		s->voided_membership = MEMBERSHIP_PLAIN | MEMBERSHIP_SHED;
+	e.offset &= ~(uint64_t)s->voided_membership;
+	for (unsigned i = from->targets.first; i <= from->targets.last; i++)
+		effect_encode(&e, &s->target[i].records);
+}
+
 static size_t take_effect(struct split *s, struct split_source *from, const uint8_t *p, size_t n)
 {
 	struct effect e;
@@ -209,7 +220,7 @@ static size_t take_effect(struct split *s, struct split_source *from, const uint
 	} else if (e.kind == EFFECT_MEMBERSHIP) {
 		from->member.membership = (uint32_t)e.offset;
 		from->member.node_id = (uint32_t)e.count;
-		pass_to_all(s, from, false, p, len); /* only a member's shard loads metadata */
+		pass_membership(s, from, e);
 	} else {
 		pass_to_all(s, from, true, p, len);
 	}
@@ -312,6 +323,7 @@ void split_end(struct split *s, unsigned target, const struct checkpoint_facts *
 		if (from->end.hlc > end.hlc)
 			end.hlc = from->end.hlc;
 	}
+	member.membership &= ~s->voided_membership;
 	if (member.membership != 0)
 		put_member(t, &member, end.hlc);
 	put_note(t, NOTE_END, sizeof(end));

@@ -270,7 +270,7 @@ static bool has_partition(const struct mesh *m, unsigned p)
 	unsigned sources = 0;
 	if (partset_has(&m->members.table.lost, p) && !m->partition[p].channel->is_ready)
 		return false; /* its vector is that of the damaged files */
-	if (own->is_enabled && ownership_is_owner(m, p) && !partset_has(&m->written, p))
+	if (own->is_enabled && ownership_is_owner(m, p) && !ownership_was_complete(m, p))
 		return false; /* its copy is not complete */
 	for (unsigned i = 0; i < m->links; i++) {
 		const struct peer_link *l = m->link[i];

@@ -46,6 +46,7 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/primary/busy.c \
 	src/mesh/primary/crash.c \
 	src/mesh/primary/election.c \
+	src/mesh/primary/forms.c \
 	src/mesh/primary/handover.c \
 	src/mesh/primary/leaders.c \
 	src/mesh/primary/mode.c \
@@ -99,6 +100,7 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/sync/transfer.c \
 	src/mesh/sync/whole/base.c \
 	src/mesh/sync/whole/group.c \
+	src/mesh/sync/whole/live_cuts.c \
 	src/mesh/sync/whole/loose.c \
 	src/mesh/sync/whole/parts.c \
 	src/mesh/sync/whole/revertible.c \

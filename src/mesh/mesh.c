@@ -26,6 +26,7 @@
 #include "placement/ownership.h"
 #include "primary/announce.h"
 #include "primary/crash.h"
+#include "primary/forms.h"
 #include "primary/primary.h"
 #include "rule.h"
 #include "rule_change.h"
@@ -53,7 +54,9 @@
 #include "sync/subscribers.h"
 #include "sync/transfer.h"
 #include "sync/whole/group.h"
+#include "sync/whole/live_cuts.h"
 #include "sync/whole/loose.h"
+#include "sync/whole/parts.h"
 #include "sync/whole/undo.h"
 #include "transport/connection.h"
 #include "transport/durable.h"
@@ -117,6 +120,7 @@ void mesh_destroy(struct mesh *m)
 	}
 	causal_destroy(m);
 	group_free(m);
+	live_cuts_free(&m->live_cuts);
 	consensus_close(m);
 	primary_close(m);
 	members_close(m);
@@ -182,6 +186,26 @@ static void read_input(struct mesh *m, bool is_tick)
 	}
 }
 
+/* Returns true if there is more to send. Nothing announces that a shard has caught up with the
+ * operations of the others, so records beyond the cut call for another look. */
+static bool scan_to_cut(struct mesh *m, uint64_t *records)
+{
+	struct wal_live_cut cut;
+	bool has_grown = false;
+	if (parts_apply(m))
+		live_cuts_take(m->channel, m->self.shards, m->crashes.abandoned_shards, &cut);
+	for (unsigned i = 0; i < m->self.shards; i++)
+		has_grown |= shard_view_scan(m, &m->channel[i], records);
+	if (!parts_apply(m))
+		return has_grown;
+	has_grown |= live_cuts_advance(&m->live_cuts, m->channel, m->self.shards, &cut);
+	for (unsigned i = 0; i < m->self.shards && m->links > 0; i++) {
+		if (m->live_cuts.latest[i] < m->channel[i].committed)
+			wake_in(m, BATCH_US);
+	}
+	return has_grown;
+}
+
 /* Returns true if there are new records. While this node keeps writing, it looks once per BATCH_US,
  * and less often above about 30,000 a second: wakeups and system calls cost more than deltas. While
  * clients wait for acknowledgements, only a large batch is followed by a pause. */
@@ -190,12 +214,12 @@ static bool scan_backlogs(struct mesh *m)
 	enum { US_PER_RECORD = 32, BATCH_MAX_US = 8 * BATCH_US, LARGE_BATCH_RECORDS = 128 };
 	uint64_t records = 0;
 	bool has_grown = false;
-	if ((m->links > 0 || m->consensus != NULL) && m->now.mono_us >= m->batch_us) {
-		for (unsigned i = 0; i < m->self.shards; i++)
-			has_grown |= shard_view_scan(m, &m->channel[i], &records);
+	if ((m->links > 0 || m->consensus != NULL || parts_apply(m)) &&
+	    m->now.mono_us >= m->batch_us) {
+		has_grown = scan_to_cut(m, &records);
 		uint64_t pause_us = min_u64(records * US_PER_RECORD, BATCH_MAX_US);
 		const uint64_t least_records = ack_is_awaited(m) ? LARGE_BATCH_RECORDS : 1;
-		if (has_grown && m->consensus == NULL &&
+		if (has_grown && m->consensus == NULL && m->links > 0 &&
 		    (records >= least_records || m->causal != NULL))
 			m->batch_us = m->now.mono_us + max_u64(pause_us, BATCH_US);
 	}
@@ -253,6 +277,7 @@ static void write_links(struct mesh *m, bool is_tick)
 		if (!may_send)
 			continue;
 		origins_send(m, l);
+		forms_send(m, l);
 		definitions_send(m, l);
 		subscribers_send(m, l);
 		culprits_send(m, l);

@@ -21,6 +21,7 @@
 #include "placement/ownership.h"
 #include "placement/release.h"
 #include "primary/announce.h"
+#include "primary/forms.h"
 #include "primary/quorum.h"
 #include "rule.h"
 #include "sync/accesses.h"
@@ -69,6 +70,8 @@ static void on_other_message(struct mesh *m, struct peer_link *l, unsigned type,
 		consensus_on_message(m, l, type, in);
 	else if (type == PEER_PRIMARY)
 		announce_on_primary(m, l, in);
+	else if (type == PEER_WISH)
+		forms_on_wish(&l->forms, in);
 	else if (type == PEER_LEASE)
 		quorum_on_lease(m, l, in);
 	else if (type == PEER_OFFSET)

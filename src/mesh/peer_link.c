@@ -83,6 +83,7 @@ void link_destroy(struct mesh *m, struct peer_link *l)
 	lanes_close(l);
 	fifo_free(&l->transfer.chunks);
 	buf_free(&l->transfer.incoming);
+	buf_free(&l->push.unsent);
 	unsigned i = 0;
 	while (m->link[i] != l)
 		i++;

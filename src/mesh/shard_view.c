@@ -17,6 +17,7 @@
 #include "membership/unawaited.h"
 #include "placement/ownership.h"
 #include "placement/release.h"
+#include "primary/forms.h"
 #include "primary/primary.h"
 #include "sync/accesses.h"
 #include "sync/ack.h"
@@ -36,6 +37,7 @@
 #include "sync/subscribers.h"
 #include "sync/transfer.h"
 #include "sync/whole/group.h"
+#include "sync/whole/live_cuts.h"
 #include "sync/whole/parts.h"
 #include "sync/whole/undo.h"
 #include "transport/channel.h"
@@ -64,7 +66,7 @@ void shard_view_detach(struct mesh *m, struct worker_channel *channel)
 	PARTSET_RANGE (p, &m->repairing, channel->first, channel->end)
 		repair_cancel(m, p);
 	causal_abandon_round(m);
-	group_close_channel(m, channel);
+	group_close_channel(m);
 	rollback_close_channel(m, channel);
 	undo_close_channel(m, channel);
 	spool_close_channel(m, channel);
@@ -151,7 +153,9 @@ static bool scan_chunk(struct mesh *m, struct worker_channel *channel, uint64_t 
 	if (!channel_read_backlog(channel, channel->scanned, CHUNK_BYTES, &record, &rest))
 		return false;
 	do {
-		parts_note_record(m, &record);
+		if (parts_apply(m))
+			live_cuts_note_record(&m->live_cuts.sections[channel->shard],
+					      channel->scanned, &record);
 		if (record.kind == BACKLOG_OMITTED)
 			return false;
 		if (record.kind == BACKLOG_OWN) {
@@ -162,10 +166,10 @@ static bool scan_chunk(struct mesh *m, struct worker_channel *channel, uint64_t 
 				return false;
 			stored_add(&m->partition[p].fed, &span);
 			note_own_stamp(m, p, span.last);
-			parts_note_delta(m, &record, p, &span);
+			parts_note_delta(m, p, &span);
 		}
 		channel->scanned += record.bytes;
-		*count += record.kind != BACKLOG_MERGED;
+		*count += record.kind != BACKLOG_MERGED && record.kind != BACKLOG_SECTION;
 	} while (backlog_next(&rest, &record));
 	return true;
 }
@@ -283,6 +287,7 @@ static void on_vectors(struct mesh *m, struct worker_channel *channel, struct wi
 	}
 	skip_scan(m, channel, position);
 	channel->clock_ms = clock_ms;
+	channel->membership = membership;
 	channel->membership_hash = channel->polled_membership_hash;
 	channel->answered_us = channel->polled_us;
 	channel->is_polling = false;
@@ -334,6 +339,10 @@ static void on_refused(struct mesh *m, struct worker_channel *channel, struct wi
 	if (request == WORKER_STATE_GET) {
 		if (wire_require(in, channel->dump.stage == DUMP_REQUESTED))
 			transfer_refuse(channel, refusal);
+		return;
+	}
+	if (request == WORKER_TERM) {
+		forms_note_refusal(m, p, refusal);
 		return;
 	}
 	causal_note_refusal(m);

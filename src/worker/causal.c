@@ -4,13 +4,17 @@
 #include "blocking/waiters.h"
 #include "crossshard/order.h"
 #include "memory/room.h"
+#include "wal/log.h"
 
 enum { STAGING_KEEP_BYTES = 1 << 20 };
 
 static void apply(struct worker *w)
 {
 	uint64_t bytes = w->page->round.bytes;
+	log_note_arrival(w);
 	round_apply(w->replication.replica, &w->replication.out, worker_beat);
+	if (!w->page->round.is_in_use)
+		log_release(w); /* the next round may be another shard's alone */
 	replication_send(w);
 	w->hold.cut_position = w->page->replica.end;
 	upkeep_look_at_pause(w); /* the round may have moved the fence */

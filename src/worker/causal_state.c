@@ -28,7 +28,7 @@ bool causal_has_work(const struct worker *w)
 
 void causal_announce(struct worker *w)
 {
-	if (causal_has_work(w))
+	if (!w->page->round.is_alone && causal_has_work(w))
 		fence_ring(w, UINT64_MAX);
 }
 

@@ -27,6 +27,7 @@
 #include "memory/budget.h"
 #include "memory/room.h"
 #include "peer_throttle.h"
+#include "request/ownership.h"
 #include "wal/log-local.h"
 #include "wal/log.h"
 
@@ -49,6 +50,23 @@ static _Noreturn void abandon_conversion(const struct worker *w, const char *why
 	      w->index, why);
 }
 
+static void rest_between_steps(struct worker *w)
+{
+	crashpage_beat(w->crash);
+	while (lazyfree_step(&w->shard, 0))
+		crashpage_beat(w->crash);
+	log_turn(w);
+}
+
+static enum refusal pause_conversion(void *context)
+{
+	struct worker *w = context;
+	rest_between_steps(w);
+	if (log_words_refusal(&w->page->log) != 0)
+		return REFUSAL_DISK;
+	return memory_allows(&w->shard, 0) ? REFUSAL_NONE : REFUSAL_MEMORY;
+}
+
 /* Returns true if more is left. */
 static bool convert_step(struct worker *w)
 {
@@ -56,9 +74,7 @@ static bool convert_step(struct worker *w)
 	const enum refusal refusal = replica_convert(w->replication.replica, &has_more);
 	if (refusal != REFUSAL_NONE)
 		abandon_conversion(w, refusal_text(refusal));
-	while (lazyfree_step(&w->shard, 0))
-		crashpage_beat(w->crash);
-	log_turn(w);
+	rest_between_steps(w);
 	if (!(replicated_membership(&w->shard) & MEMBERSHIP_CONVERTED) &&
 	    !budget_data_fits(w, w->settings.node_memory))
 		abandon_conversion(w, "with its metadata it does not fit into node-memory");
@@ -144,6 +160,8 @@ void replication_start(struct worker *w)
 		.host = causal_host(w),
 		.mono_ms = clock_mono_ms,
 		.unite_schemas = schema_unite,
+		.pause_conversion = pause_conversion,
+		.context = w,
 		.has_lost_writes = w->page->has_lost_writes,
 		.is_strong = cluster_mode(s).has_consensus,
 		.has_gate = cluster_mode(s).has_rounds,
@@ -259,6 +277,8 @@ static bool serve_requests(struct worker *w)
 			log_hurry(w);
 			log_leave_file(w);
 		}
+		if (len > 0 && message.ptr[0] == WORKER_TERM)
+			ownership_refresh();
 		serve_look_around(w);
 		crashpage_beat(w->crash);
 		if (!replica_serve(r->replica, message, pressure(w, len), &r->out))

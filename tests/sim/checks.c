@@ -499,7 +499,10 @@ void check_libraries(void)
 
 void check_convergence(void)
 {
-	sim_require(sim_run_until(has_converged, HEAL_LIMIT_US), "no convergence");
+	const bool is_done = sim_run_until(has_converged, HEAL_LIMIT_US);
+	if (!is_done)
+		liveness_describe();
+	sim_require(is_done, "no convergence");
 	EACH_NODE (n)
 		check_node(n);
 	for (unsigned i = 0; i < sim.writes; i++)

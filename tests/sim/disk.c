@@ -95,9 +95,11 @@ void disk_close(struct node *n)
 bool disk_is_between_parts(const struct node *n)
 {
 	bool differ = false;
-	for (unsigned i = 1; i < n->shards; i++)
-		differ |= n->worker[i].h.sh.page->round.logged !=
-			  n->worker[0].h.sh.page->round.logged;
+	for (unsigned i = 0; i < n->shards; i++) {
+		const struct round_words *own = &n->worker[i].h.sh.page->round;
+		for (unsigned k = 0; k < n->shards && own->logged < own->staged; k++)
+			differ |= n->worker[k].h.sh.page->round.logged == own->staged;
+	}
 	return differ || n->cross.shards != 0;
 }
 

@@ -6,5 +6,7 @@ struct mesh;
 /* Returns NULL if the mesh's invariants hold, else the first broken one as a static text. Call it
  * right after mesh_step(). */
 const char *mesh_check(const struct mesh *m);
+/* Prints what the node lacks of each peer's writes. */
+void mesh_describe(const struct mesh *m);
 
 #endif

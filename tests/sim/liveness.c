@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "invariants.h"
 #include "primary.h"
 #include "strong.h"
 
@@ -44,6 +45,7 @@ void liveness_describe(void)
 			n->id, mesh_vote_name(s->consensus.vote), s->consensus.voters,
 			s->consensus.cut.term, s->consensus.cut.index, mesh_gate_name(s->gate),
 			node_data_bytes(n) >> 10, n->memory_bytes >> 10, s->primary.obstacle);
+		mesh_describe(n->mesh);
 	}
 }
 

@@ -60,8 +60,9 @@ struct harness *worker_enter(struct worker *w)
 	shard_set_clock(&w->h.sh, node_wall_ms(w->node));
 	w->h.now_ms = w->h.sh.now_ms;
 	w->h.db = TRACKED_DB;
-	w->h.sh.fence.has_primary = primaries.fence[w->node->index].has_primary;
-	if (sim.is_strong) {
+	if (!sim.is_strong) {
+		primary_move_fence(w);
+	} else {
 		struct write_fence *fence = &w->h.sh.fence;
 		fence->has_primary = true;
 		fence->is_in_use = w->h.sh.page->leads == 0 && w->replica != NULL;

@@ -1,5 +1,6 @@
 #include "primary.h"
 
+#include "bulkhead/store/keyspace.h"
 #include "strong.h"
 
 struct primaries primaries;
@@ -79,15 +80,31 @@ void primary_note_power_off(struct node *n)
 	primaries.host[n->index] = (struct mesh_host){ 0 };
 }
 
+static bool may_write(const struct worker *w, unsigned p)
+{
+	const struct fence *f = &primaries.fence[w->node->index];
+	return !f->has_primary ||
+	       (partset_has(&f->writable, p) && sim.now_us + w->node->phase_us < f->lease_us &&
+		f->arena_epoch[w->h.sh.index] == w->h.sh.page->arena_epoch);
+}
+
+void primary_move_fence(struct worker *w)
+{
+	struct shard *sh = &w->h.sh;
+	sh->fence = (struct write_fence){ .has_primary = primaries.fence[w->node->index].has_primary };
+	for (unsigned p = partition_first(sh->index, w->h.shards);
+	     sh->fence.has_primary && p < partition_first(sh->index + 1, w->h.shards); p++) {
+		if (may_write(w, p))
+			continue;
+		sh->fence.is_in_use = true;
+		sh->fence.partitions[p / 64] |= 1ull << p % 64;
+	}
+}
+
 static bool is_unfenced(struct node *n, unsigned tag)
 {
-	const struct fence *f = &primaries.fence[n->index];
 	const unsigned p = sim.tag[tag].partition;
-	const struct shard *sh = &node_worker(n, p)->h.sh;
-	return f->has_routes &&
-	       (!f->has_primary ||
-		(partset_has(&f->writable, p) && sim.now_us + n->phase_us < f->lease_us &&
-		 f->arena_epoch[sh->index] == sh->page->arena_epoch));
+	return primaries.fence[n->index].has_routes && may_write(node_worker(n, p), p);
 }
 
 bool primary_accepts(struct node *n, unsigned tag)

@@ -36,6 +36,8 @@ void primary_enable(bool is_cluster);
 void primary_before_step(struct node *n);
 void primary_after_step(struct node *n);
 void primary_note_power_off(struct node *n);
+/* Sets the shard's fence from the routes and the lease, as a worker does. */
+void primary_move_fence(struct worker *w);
 /* Returns true if the node's worker would run a write to the tag now. */
 bool primary_accepts(struct node *n, unsigned tag);
 /* Before each tracked write: no concurrent writes without a failover. */

@@ -29,6 +29,7 @@ enum backlog_kind {
 	BACKLOG_OMITTED, /* empty: a local transaction found no room, peers need a state sync */
 	BACKLOG_PUBLISH, /* a client's message: partition u8, then bytes private to src/crdt */
 	BACKLOG_MARK,    /* empty; strong mode: a change without a delta, which replies wait for */
+	BACKLOG_SECTION, /* a struct log_point: the frame at `lsn` begins a section (log/cut.h) */
 };
 
 struct backlog_record {

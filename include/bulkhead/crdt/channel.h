@@ -10,8 +10,15 @@
 #include "bulkhead/crdt/wire.h"
 
 /* The versions of the peer protocol, with its deltas and states. A cluster uses at least version 4.
- * The older ones occur in stored data, and in the handshake of a new node of release 0.4.0. */
-enum { PEER_VERSION_OLDEST = 2, PEER_VERSION_3, PEER_VERSION_4, PEER_VERSION = PEER_VERSION_4 };
+ * The older ones occur in stored data, and in the handshake of a new node of release 0.4.0.
+ * Version 5 has plain partitions (crdt/term.h). */
+enum {
+	PEER_VERSION_OLDEST = 2,
+	PEER_VERSION_3,
+	PEER_VERSION_4,
+	PEER_VERSION_5,
+	PEER_VERSION = PEER_VERSION_5
+};
 
 /* Longest state that is sent whole, and longest message. */
 #define STATE_BYTES_MAX (960ull << 20)
@@ -63,7 +70,7 @@ enum worker_message {
 	WORKER_REFUSED,
 
 	/* ---- causal mode (crdt/round.h) ---- */
-	/* To the worker: round u64, gate_words.verified u64, closes u8, the cut as 2 u64,
+	/* To the worker: round u64, gate_words.verified u64, closes + 2 * is_alone u8, the cut,
 	 * round_words.leads u64; then items, each the type WORKER_DELTAS, WORKER_STATE_PUT or
 	 * WORKER_PUBLISH and a byte string. Answered by one of the next two, unless another worker
 	 * declines the round. */
@@ -161,7 +168,9 @@ enum worker_message {
 	WORKER_UNFINISHED,
 
 	/* ---- after a failover (crdt/term.h) ---- */
-	/* To the worker: partition u8, term varint. Adds it to the vector, by a delta. */
+	/* To the worker: partition u8, term varint. Adds it to the vector, by a delta. Between two
+	 * polls the worker changes the form of only a few partitions, and ignores further requests
+	 * for that. WORKER_REFUSED says that it could not convert one. */
 	WORKER_TERM = 96,
 	/* To the worker; no fields. It syncs its WAL, and goes on in a new file. */
 	WORKER_CLOSE_WAL,

@@ -3,6 +3,8 @@
  *   command → mutators → effects → recorder → metadata, delta → backlog → gossip → peers
  *   peer → gossip → replica_serve() → merge → mutators → effects → WAL, WATCH, blocked clients
  *
+ * In a plain partition (crdt/term.h) there is no metadata, and a delta has the effects themselves.
+ *
  * No I/O and no clock but sh->now_ms, so the simulator runs the same code as a worker. All
  * functions are called between transactions, from one thread per process.
  */
@@ -28,6 +30,10 @@ struct replica_config {
 	uint64_t (*mono_ms)(void);     /* NULL: stamps follow every step of the clock */
 	/* schema_unite(), for concurrent changes of an index. NULL: one replaces the other. */
 	bool (*unite_schemas)(struct arg stored, struct arg other, struct buf *out);
+	/* Runs between the transactions that make a partition mergeable, for which clients wait.
+	 * Returns why that has to be given up. May be NULL. */
+	enum refusal (*pause_conversion)(void *context);
+	void *context;
 	bool is_strong;
 	bool has_gate;        /* in causal and strong mode, where every merge is in a round */
 	bool has_lost_writes; /* recovery has dropped durable ones */

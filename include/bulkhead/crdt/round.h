@@ -1,11 +1,13 @@
 /* Rounds: how the shards of a node act together (tests/model/round.pml). In causal and strong mode
- * they merge only so. In eventual mode a replica uses a round for the parts of a transaction.
+ * they merge only so. In eventual mode the replica of a sole primary does.
  *
  * Gossip sends every worker a WORKER_ROUND with its share of the peers' writes. The worker stages
  * it in the shardpage and goes on serving clients. Once all shards have staged it, the round is
  * decided, and takes one place in the node's serial order: after the cross-shard transactions up to
  * its key, and before every request that arrives later. There each worker merges its share and
  * reports its vectors. So clients see all of a round or none, and the vectors are a cut.
+ *
+ * In eventual mode, a round that writes to one shard goes to that shard *alone*.
  *
  * A worker stores `staged`, issues a full fence, and only then reads the highest sequence number in
  * use as its `bound`. The round's key is the highest bound. So a transaction that any worker ran
@@ -34,7 +36,7 @@ static inline struct cut_id wire_cut_id(struct wire *in)
 /* The fields of WORKER_ROUND that precede its items. */
 struct round_head {
 	uint64_t number, verifies;
-	bool closes;
+	bool closes, is_alone;
 	struct cut_id cut;
 	uint64_t leads;
 };
@@ -43,7 +45,7 @@ static inline void round_put_head(struct buf *out, const struct round_head *head
 {
 	wire_put_u64(out, head->number);
 	wire_put_u64(out, head->verifies);
-	wire_put_u8(out, head->closes);
+	wire_put_u8(out, head->closes | head->is_alone << 1);
 	wire_put_cut_id(out, head->cut);
 	wire_put_u64(out, head->leads);
 }

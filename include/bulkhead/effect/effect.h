@@ -64,5 +64,8 @@ void effect_prune(struct shard *sh, struct buf *effects, size_t from);
  * it is. Returns false, with nothing changed, if the effect does not fit what the shard holds: it
  * was made from another state. The effect must be valid and must not lie in the arena. Worker. */
 FAULT_FUNCTION bool effect_apply(struct shard *sh, const struct effect *e);
+/* The same on a shard that serves clients: the sink gets the effects of the mutators instead, with
+ * what these know of the previous state. After false, the transaction has to be rolled back. */
+bool effect_redo(struct shard *sh, const struct effect *e);
 
 #endif

@@ -334,8 +334,8 @@ struct round_words {
 	uint64_t leads;            /* and its shardpage.leads */
 	uint64_t logged;           /* [tx] the last round that is in the WAL as such (crdt/cut.h) */
 	uint64_t loggable;         /* eventual mode: the last round that this shard may log so */
-	uint64_t joint;            /* the last round that all shards commit, or none */
-	_Atomic uint64_t vote;     /* on such a round: twice its number, plus 1 if in favour */
+	_Atomic uint64_t is_alone; /* no other shard takes part in the staged round */
+	uint64_t unused;
 };
 
 /* Causal mode: clients are kept out while any shard may lack writes that others depend on. */

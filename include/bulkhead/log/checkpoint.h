@@ -77,7 +77,7 @@ struct checkpoint *checkpoint_begin_share(struct shard *sh, unsigned shard, unsi
  * the backlog is empty. An empty STRING_PATCH of local scope announces the length that the string
  * will reach. Copies that run at once need different slots, below PARTITION_COPIES_MAX. */
 struct checkpoint *checkpoint_begin_partition(struct shard *sh, unsigned partition, unsigned slot,
-					      uint64_t followed_max);
+					      uint64_t followed_max, bool omits_metadata);
 /* Between transactions: appends the next bytes to `out`, which belong into the file in this order:
  * about `followed` bytes of what has changed; and if that was all, of what comes next about
  * `bytes` (0: nothing). It takes some 8 µs per KiB; longer only for one element of many megabytes,

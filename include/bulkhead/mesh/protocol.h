@@ -172,7 +172,12 @@ enum peer_type {
 	PEER_PARTS_ASK = 98,
 	/* Flags u8; then partition u8 and vector for each whose parts have changed. */
 	PEER_PARTS,
+	/* From version 5 on: enum peer_wish u8, when it changes. */
+	PEER_WISH,
 };
+
+/* Which form a member wants the partitions to have (src/mesh/primary/forms.c). */
+enum peer_wish { PEER_WISH_NONE, PEER_WISH_PLAIN, PEER_WISH_MERGEABLE };
 
 /* Holding published messages for a node that reshards (src/mesh/sync/messages.c). */
 enum peer_hold { PEER_HOLD_ASK, PEER_HOLD_HELD, PEER_HOLD_RESUME };
@@ -194,8 +199,8 @@ enum { PEER_HELLO_CAUSAL = 128, PEER_HELLO_STRONG = 64 };
 enum peer_item {
 	PEER_ITEM_DELTA,
 	PEER_ITEM_PUBLISH,
-	PEER_ITEM_PART,     /* a live delta of a transaction on several partitions */
-	PEER_ITEM_DISORDER, /* empty: the batch has replayed deltas, or live ones were skipped */
+	PEER_ITEM_PART,     /* a delta that a replica applies only with the rest of its cut */
+	PEER_ITEM_DISORDER, /* empty: the stream is at no cut, or has a gap */
 };
 
 enum peer_bye {

@@ -1,6 +1,6 @@
 /* Per-element dots of hashes, sets and sorted sets.
  *
- * On a cluster member, in databases for which db_holds_data() is true, every element carries the
+ * While replicated_keeps_metadata() holds, in databases for which db_holds_data() is true, every element carries the
  * stamp of the last effect that wrote it, whether or not a sink received that effect. Storing a
  * whole value (a copy, a move, a *STORE result) gives all its elements one new dot. Writing a set
  * or sorted set member again unchanged gives it a new dot too, and emits a REFRESH effect. Replay
@@ -39,5 +39,11 @@ uint64_t elements_scan(const struct entry *e, uint64_t cursor,
  * Returns the entry, which may have moved. In the open transaction. */
 struct entry *mut_value_restamp(struct shard *sh, unsigned db, const struct key *k,
 				struct entry *e);
+
+/* For a shard that keeps no metadata any more: removes the value's dots and unfolds the key's
+ * metadata, without an effect. A table is copied for that. In the open transaction. */
+void mut_value_shed(struct shard *sh, unsigned db, const struct key *k, struct entry *e);
+/* Returns true if the entry has either. */
+bool value_has_metadata(const struct entry *e);
 
 #endif

@@ -60,7 +60,7 @@ void mut_key_remove(struct shard *sh, unsigned db, const struct key *k, struct e
 struct entry *mut_value_copy(struct shard *sh, const struct entry *from, unsigned db,
 			     const struct key *k, struct entry *old);
 /* Moves the value and expiry of `from`, which is removed, to `k` in `db`. O(1), apart from the
- * overwritten value, unless the value must be emitted: to another partition or in a cluster. */
+ * overwritten value, unless the value must be emitted: to another partition, or for a merge. */
 struct entry *mut_value_move(struct shard *sh, unsigned from_db, const struct key *from_key,
 			     struct entry *from, unsigned db, const struct key *k,
 			     struct entry *old);

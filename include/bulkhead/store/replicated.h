@@ -117,10 +117,20 @@ enum membership {
 	MEMBERSHIP_VERSION_3 = 8,      /* it has had peers, and keeps what that protocol added */
 	MEMBERSHIP_GROUPS_SHARED = 16, /* and peers were sent the pending entries from before */
 	MEMBERSHIP_VERSION_4 = 32,     /* in the files of release 0.4.0; it has no effect */
-	MEMBERSHIP_ALL = 63,
+	MEMBERSHIP_PLAIN = 64,         /* no partition is mergeable, so writes get no dots */
+	MEMBERSHIP_SHED = 128,         /* and the metadata from before has been removed */
+	MEMBERSHIP_ALL = 255,
 };
 
 unsigned replicated_membership(const struct shard *sh);
+
+/* Returns true if some partition of the shard may have to merge concurrent writes (crdt/term.h).
+ * Otherwise commands and mutators work as on a standalone node. */
+static inline bool replicated_keeps_metadata(const struct shard *sh)
+{
+	const unsigned membership = replicated_membership(sh);
+	return membership != 0 && !(membership & MEMBERSHIP_PLAIN);
+}
 
 /* Returns true if the shard keeps the records that version 3 of the peer protocol has added. A
  * member that has never had a peer does without them. */
@@ -203,6 +213,10 @@ struct write_recorder {
 			  uint32_t channel_len, const void *message, size_t len);
 	/* The transaction has operations in sh->recording.ops and is about to commit. */
 	void (*prepare)(struct shard *sh);
+	/* Its WAL frame, which is about to be appended, begins a section (log/cut.h). */
+	void (*section_begun)(struct shard *sh, struct log_point point);
+	/* It has committed, and no client can see that yet. */
+	void (*committed)(struct shard *sh);
 	/* Returns true if XREADGROUP must skip an entry above the group's last delivered id: a peer
 	 * has consumed it, or it was delivered before a late entry moved that id back. */
 	bool (*was_delivered)(struct shard *sh, unsigned db, const struct key *k, const void *group,
@@ -218,10 +232,16 @@ static inline bool replicated_is_recording(const struct shard *sh)
 	return __builtin_expect(sh->recording.recorder != NULL, 0) && sh->tx.fixed_stamp == 0;
 }
 
+/* The same, if they are also recorded in a form that merges. */
+static inline bool replicated_records_merges(const struct shard *sh)
+{
+	return replicated_is_recording(sh) && replicated_keeps_metadata(sh);
+}
+
 static inline void replicated_before(struct shard *sh, const struct entry *e, const void *member,
 				     uint64_t len)
 {
-	if (replicated_is_recording(sh))
+	if (replicated_records_merges(sh))
 		sh->recording.recorder->before(sh, e, member, len);
 }
 

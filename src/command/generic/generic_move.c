@@ -38,7 +38,7 @@ static void error_same(struct exec *x)
 static struct entry *transfer(struct shard *sh, struct value_transfer t)
 {
 	struct entry *e =
-		replicated_is_recording(sh) ? sh->recording.recorder->transfer(sh, &t) : NULL;
+		replicated_records_merges(sh) ? sh->recording.recorder->transfer(sh, &t) : NULL;
 	if (e != NULL)
 		return e;
 	if (t.kind == TRANSFER_COPY)

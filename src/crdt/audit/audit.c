@@ -13,6 +13,7 @@
 #include "object/digest.h"
 #include "object/dirty.h"
 #include "object/key.h"
+#include "plain/effects.h"
 #include "replica-local.h"
 
 #ifdef BH_TINY_SLABS
@@ -188,7 +189,7 @@ static enum audit_result serve_get(struct replica *r, const struct audit *a, str
 	if (buckets_have(&a->dirty, audit_bucket_of(a, db, &k)))
 		return AUDIT_WRITTEN;
 	wire_put_vector(out, replicated_vector(r->sh, a->partition));
-	merge_dump_key(r, db, &k, out);
+	(replica_is_plain(r, a->partition) ? effects_dump_key : merge_dump_key)(r, db, &k, out);
 	return out->len - start <= AUDIT_BYTES_MAX ? AUDIT_DONE : AUDIT_FAILED;
 }
 
@@ -210,12 +211,19 @@ static enum audit_result serve_put(struct replica *r, const struct audit *a, str
 	return refusal == REFUSAL_NONE ? AUDIT_DONE : AUDIT_FAILED;
 }
 
+/* What is left of a plain partition's metadata differs from node to node. */
+static bool can_scan(const struct replica *r, unsigned partition)
+{
+	return !r->is_unfinished[partition] &&
+	       (!replica_is_plain(r, partition) || (replicated_membership(r->sh) & MEMBERSHIP_SHED));
+}
+
 static enum audit_result serve(struct replica *r, const struct audit_head *head, struct wire *in,
 			       enum refusal pressure, struct buf *out)
 {
 	struct audit *a = r->audit[head->partition];
 	if (a == NULL || a->round != head->round) {
-		if (head->op != AUDIT_SCAN || r->is_unfinished[head->partition])
+		if (head->op != AUDIT_SCAN || !can_scan(r, head->partition))
 			return AUDIT_FAILED;
 		audit_cancel(r, head->partition);
 		a = r->audit[head->partition] = mem_calloc(1, sizeof(*a));

@@ -15,6 +15,7 @@
 #include "object/digest.h"
 #include "object/key.h"
 #include "object/object.h"
+#include "plain/effects.h"
 #include "replica-local.h"
 
 #define SAVED_FOR_MS (7 * 24 * 3600 * 1000ull)
@@ -66,7 +67,9 @@ static enum refusal replace(struct replica *r, void *arg)
 	save_value(r, with);
 	r->sh->tx.fixed_stamp = tx_stamp(r->sh);
 	drop_objects(r, with->db, &with->key);
-	if (!merge_load_key(r, with->db, &with->key, with->seen, &with->state))
+	if (replica_is_plain(r, with->key.partition)
+		    ? !effects_load_key(r, with->db, &with->key, with->state)
+		    : !merge_load_key(r, with->db, &with->key, with->seen, &with->state))
 		return REFUSAL_MALFORMED;
 	for (digest_begin(r, with->db, &with->key, &d); d.types != 0;)
 		digest_step(r, with->db, &with->key, &d);

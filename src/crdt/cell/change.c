@@ -30,6 +30,7 @@ enum change_event change_event_of(const struct effect *e)
 	case EFFECT_HASH_REMOVE:
 	case EFFECT_SET_REMOVE:
 	case EFFECT_ZSET_REMOVE:
+	case EFFECT_ZSET_REMOVE_RANGE:
 		return e->reason == REMOVE_EXPIRED ? EVENT_EXPIRED : EVENT_REMOVE;
 	default:
 		return EVENT_WRITE;

@@ -27,6 +27,7 @@
 #include "merge/transact.h"
 #include "object/dirty.h"
 #include "object/size.h"
+#include "plain/form.h"
 
 struct receiver {
 	unsigned partition;
@@ -37,6 +38,7 @@ struct receiver {
 	uint32_t crc;      /* of the block before them */
 	struct cut_id cut; /* of the shard, when the last piece arrived */
 	bool replaces;     /* as decided then */
+	bool is_plain;
 	struct vector theirs;
 	struct rebase rebase;
 };
@@ -65,6 +67,20 @@ static bool always_replaces(const struct replica *r)
 static bool replaces(const struct replica *r, unsigned partition)
 {
 	return always_replaces(r) || drop_has_permit(r, partition);
+}
+
+/* Where a copy or the partition is plain, the copy must have all of its writes already. */
+static bool can_take(const struct replica *r, const struct receiver *c)
+{
+	const struct vector *ours = replicated_vector(r->sh, c->partition);
+	return !(c->is_plain || vector_is_plain(ours)) || vector_includes(&c->theirs, ours);
+}
+
+bool receiver_has_copy(const struct replica *r, unsigned partition, bool *ret_is_plain)
+{
+	const struct receiver *c = r->receivers[partition];
+	*ret_is_plain = c != NULL && c->is_plain;
+	return c != NULL;
 }
 
 static enum refusal clear(struct replica *r, void *arg)
@@ -144,6 +160,8 @@ static enum refusal store_blocks(struct replica *r, void *arg)
 	sh->tx.fixed_stamp = tx_stamp_at(shard_steady_ms(sh));
 	/* The archive dates a frame by its first effect, and those that follow are old. */
 	mut_membership(sh, replicated_membership(sh), r->config.node_id);
+	if (!s->c->is_plain)
+		form_keep_metadata(r);
 	while ((found = checkpoint_find_block(bytes.ptr + s->used, bytes.len - s->used, s->crc,
 					      &block)) == CHECKPOINT_READ) {
 		const enum refusal refusal =
@@ -165,6 +183,8 @@ static enum refusal begin(struct replica *r, const struct piece *piece)
 	struct receiver *c = r->receivers[piece->partition] = mem_calloc(1, sizeof(*c));
 	c->partition = piece->partition;
 	c->id = piece->id;
+	c->is_plain = piece->is_plain;
+	form_review(r);
 	return REFUSAL_NONE;
 }
 
@@ -201,7 +221,7 @@ static enum refusal put(struct replica *r, const struct piece *piece)
 		return refusal;
 	/* The stream cannot skip or repeat bytes. The status says where to resume. */
 	if (c == NULL || c->stage != COPY_RECEIVING || c->id != piece->id ||
-	    c->offset != piece->offset)
+	    c->offset != piece->offset || c->is_plain != piece->is_plain)
 		return REFUSAL_GAP;
 	c->used_ms = r->sh->now_ms;
 	if (!admit_block(r, c, piece))
@@ -233,6 +253,10 @@ static enum refusal put(struct replica *r, const struct piece *piece)
 	vector_copy(&c->theirs, &piece->vector);
 	c->cut = r->sh->page->cut;
 	c->replaces = replaces(r, c->partition);
+	if (!c->replaces && !can_take(r, c)) {
+		(void)discard(r, c->partition);
+		return REFUSAL_GAP;
+	}
 	if (!c->replaces)
 		rebase_init(r, &c->rebase, c->partition, &c->theirs);
 	c->stage = c->replaces || rebase_is_done(r, &c->rebase) ? COPY_READY : COPY_MERGING;
@@ -248,6 +272,8 @@ static enum refusal step(struct replica *r, struct receiver *c)
 	c->used_ms = r->sh->now_ms;
 	if (c->replaces)
 		return REFUSAL_NONE;
+	if (!can_take(r, c))
+		return REFUSAL_GAP;
 	const uint64_t before = memory_data_bytes(r->sh);
 	enum refusal refusal = rebase_step(r, &c->rebase);
 	count_growth(r, c->partition, before);
@@ -354,7 +380,7 @@ enum refusal receiver_foresee(const struct replica *r, struct slice state, enum 
 		return pressure;
 	const uint64_t id = wire_u64(&in);
 	const enum refusal without_memory = pressure == REFUSAL_MEMORY ? REFUSAL_NONE : pressure;
-	if (!replaces(r, partition))
+	if (!replaces(r, partition) && !vector_is_plain(&theirs))
 		return is_shrinking_diff(r, partition, id) ? without_memory : pressure;
 	return c != NULL && c->stage == COPY_READY && c->id == id ? without_memory : REFUSAL_GAP;
 }
@@ -380,7 +406,7 @@ enum refusal receiver_merge_state(struct replica *r, struct slice state)
 	if (c == NULL)
 		return diff_merge_held(r, partition, wire_u64(&in));
 	if (c->stage != COPY_READY || c->id != wire_u64(&in) ||
-	    !vector_includes(&c->theirs, &theirs))
+	    !vector_includes(&c->theirs, &theirs) || !can_take(r, c))
 		return REFUSAL_GAP;
 	enum refusal refusal = merge_check_vector(r, partition, &c->theirs);
 	if (refusal == REFUSAL_NONE)
@@ -412,8 +438,8 @@ static uint64_t crowded_bytes(const struct replica *r, unsigned partition, bool 
 	const uint64_t old = is_asked ? size_estimate(r, partition) : 0;
 	const uint64_t size = old > staged ? old : staged;
 	/* Merging such a value into the copy takes its state, the result and a WAL frame. */
-	const uint64_t whole =
-		is_asked && !replaces(r, partition) ? 3 * size_largest_whole(r, partition) : 0;
+	const bool merges = is_asked && !replaces(r, partition) && !replica_is_plain(r, partition);
+	const uint64_t whole = merges ? 3 * size_largest_whole(r, partition) : 0;
 	const uint64_t needed = size - staged + whole + 2 * PIECE_GROWTH * r->config.piece_bytes;
 	bool is_short = limit != 0 &&
 			(refusal == REFUSAL_MEMORY || memory_data_bytes(r->sh) + needed > limit);
@@ -484,6 +510,7 @@ void receiver_serve(struct replica *r, enum worker_message type, struct wire *in
 		refusal = REFUSAL_MEMORY;
 	if (c != NULL && (is_asked || refusal != REFUSAL_NONE) && !survives(r, c, refusal))
 		(void)discard(r, piece.partition);
-	put_status(r, &piece, refusal, is_asked && size_needs_copy(r, piece.partition), crowded,
-		   out);
+	const bool needs_copy = is_asked && (replica_is_plain(r, piece.partition) ||
+					     size_needs_copy(r, piece.partition));
+	put_status(r, &piece, refusal, needs_copy, crowded, out);
 }

@@ -21,6 +21,7 @@ enum {
 struct source {
 	unsigned partition, node_id;
 	uint64_t id, used_ms;
+	bool is_plain;
 	struct checkpoint *checkpoint;
 	uint64_t begin;
 	struct buf bytes;
@@ -69,7 +70,9 @@ static struct source **begin(struct replica *r, const struct request *q)
 	tx_begin(sh);
 	s->id = tx_stamp(sh);
 	tx_commit(sh);
-	s->checkpoint = checkpoint_begin_partition(sh, q->partition, slot, FOLLOWED_MAX);
+	s->is_plain = replica_is_plain(r, q->partition);
+	s->checkpoint =
+		checkpoint_begin_partition(sh, q->partition, slot, FOLLOWED_MAX, s->is_plain);
 	return &r->sources[slot];
 }
 
@@ -80,14 +83,14 @@ static bool continues(const struct source *s, const struct request *q)
 	       q->offset <= s->begin + s->bytes.len;
 }
 
-static void put_head(const struct request *q, uint64_t lsn, bool is_last, struct buf *out)
+static void put_head(const struct request *q, uint64_t lsn, unsigned flags, struct buf *out)
 {
 	wire_put_u64(out, lsn);
 	wire_put_u8(out, q->partition);
 	wire_put_varint(out, q->attempt);
 	wire_put_u64(out, q->id);
 	wire_put_varint(out, q->offset);
-	wire_put_u8(out, is_last);
+	wire_put_u8(out, flags);
 }
 
 /* Returns false if the copy is lost. */
@@ -118,7 +121,8 @@ static bool put_piece(struct replica *r, struct source *s, const struct request 
 		is_last = false;
 	}
 	/* Until the last piece nothing of a copy is visible, so it need not be durable here. */
-	put_head(q, is_last ? r->sh->page->log.end : 0, is_last, out);
+	put_head(q, is_last ? r->sh->page->log.end : 0,
+		 is_last * PIECE_IS_LAST | s->is_plain * PIECE_IS_PLAIN, out);
 	if (is_last)
 		wire_put_vector(out, replicated_vector(r->sh, s->partition));
 	buf_append(out, slice_of_buf(&s->bytes).ptr + at, len);
@@ -140,10 +144,11 @@ bool source_serve_get(struct replica *r, struct wire *in, struct buf *out)
 	if (r->is_unfinished[q.partition])
 		return false; /* and the state is refused */
 	struct source **place = find(r, q.partition, q.node_id);
-	if (place == NULL || !continues(*place, &q)) {
+	const bool is_plain = replica_is_plain(r, q.partition);
+	if (place == NULL || !continues(*place, &q) || (*place)->is_plain != is_plain) {
 		if (place != NULL)
 			end(place);
-		if (!needs_copy && !size_needs_copy(r, q.partition))
+		if (!needs_copy && !is_plain && !size_needs_copy(r, q.partition))
 			return false; /* it is small enough for one state message */
 		place = begin(r, &q);
 		q.id = place != NULL ? (*place)->id : 0;
@@ -155,7 +160,7 @@ bool source_serve_get(struct replica *r, struct wire *in, struct buf *out)
 		q.id = 0;
 	}
 	if (q.id == 0)
-		put_head(&q, 0, false, out);
+		put_head(&q, 0, 0, out);
 	wire_end_section(out, section);
 	return true;
 }

@@ -143,6 +143,8 @@ static enum refusal answer(struct replica *r, unsigned partition, struct wire qu
 	struct vector since, receiver;
 	if (!replica_can_copy(r) || r->is_unfinished[partition])
 		return REFUSAL_GAP;
+	if (replica_is_plain(r, partition))
+		return REFUSAL_TOO_LARGE; /* so the receiver takes a copy */
 	wire_put_vector(out, replicated_vector(r->sh, partition));
 	if (query.left == 0) {
 		wire_put_varint(out, 0);

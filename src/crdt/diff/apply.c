@@ -17,6 +17,7 @@
 #include "merge/merge.h"
 #include "merge/transact.h"
 #include "object/dirty.h"
+#include "plain/form.h"
 
 /* Any other state replaces what it removes, and Redis replicas must not see the key in between.
  * But the old and the new value of a large member may not fit side by side. */
@@ -99,6 +100,7 @@ static enum refusal merge_held(struct replica *r, void *arg)
 {
 	struct comparison *c = arg;
 	struct wire diff = wire_of(slice_of_buf(&c->diff));
+	form_keep_metadata(r);
 	const enum refusal refusal = diff_merge(r, c->partition, &diff, false, &c->restarts);
 	return refusal != REFUSAL_NONE ? refusal : diff_finish(r, c->partition, &c->theirs);
 }

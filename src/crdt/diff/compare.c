@@ -99,7 +99,9 @@ static bool is_valid(const struct replica *r, const struct comparison *c)
 	const struct vector *ours = replicated_vector(r->sh, c->partition);
 	if (c->replaces)
 		return drop_is_permitted(r, c->partition, &c->theirs);
-	return c->is_whole ? vector_includes(&c->theirs, ours) : !has_gained(r, c);
+	if (c->is_whole)
+		return vector_includes(&c->theirs, ours);
+	return !vector_is_plain(ours) && !has_gained(r, c);
 }
 
 const struct comparison *compare_find(const struct replica *r, unsigned partition, uint64_t id,
@@ -546,7 +548,7 @@ static void begin(struct replica *r, unsigned partition, uint64_t attempt, struc
 	c->attempt = attempt;
 	const unsigned way = wire_u8(in);
 	c->may_spool = way != 0;
-	c->needs_whole = way == DIFF_OF_COPY;
+	c->needs_whole = way == DIFF_OF_COPY || replica_is_plain(r, partition);
 	c->replaces = way == DIFF_OF_BASE || (way == DIFF_OF_COPY && drop_has_permit(r, partition));
 	tx_begin(r->sh);
 	c->id = tx_stamp(r->sh);
@@ -614,7 +616,8 @@ void compare_serve(struct replica *r, enum worker_message type, struct wire *in,
 	struct comparison *c = r->comparisons[partition];
 	enum refusal refusal = REFUSAL_NONE;
 	if (c == NULL || c->attempt != attempt ||
-	    (type == WORKER_DIFF_STEP && c->stage != DIFF_COMPARING))
+	    (type == WORKER_DIFF_STEP && c->stage != DIFF_COMPARING) ||
+	    (replica_is_plain(r, partition) && !c->needs_whole))
 		refusal = REFUSAL_GAP;
 	else if (type == WORKER_DIFF_STEP && (refusal = take_answer(r, c, *in)) == REFUSAL_NONE &&
 		 !c->is_whole)

@@ -21,16 +21,18 @@ static void add_keys(struct window *w, const struct replica *r, struct slice del
 	struct delta d;
 	if (!delta_decode(delta, &d) || d.form != DELTA_WHOLE || !replica_owns(r, d.partition))
 		return;
+	const bool is_plain = vector_is_plain(&d.context);
 	for (struct wire ops = wire_of(d.ops); ops.left > 0 && w->count < KEYS_MAX;) {
 		struct wire op = wire_of(wire_bytes(&ops));
 		const unsigned head = wire_u8(&op);
-		(void)wire_take(&op, sizeof(uint8_t) + sizeof(uint64_t)); /* removal and dot */
+		const unsigned db = is_plain ? wire_u8(&op) : head >> OP_DB_SHIFT;
+		(void)wire_take(&op, sizeof(uint8_t) + sizeof(uint64_t)); /* what precedes the key */
 		const struct slice name = wire_bytes(&op);
-		if (op.is_bad || (head & (BH_MEMBER_DBS - 1)) == OP_FLUSH)
+		if (op.is_bad || db >= BH_MEMBER_DBS ||
+		    (!is_plain && (head & (BH_MEMBER_DBS - 1)) == OP_FLUSH))
 			return;
 		w->keys[w->count] = key_in_partition(d.partition, name);
-		w->wanted[w->count] =
-			(struct prefetch){ .key = &w->keys[w->count], .db = head >> OP_DB_SHIFT };
+		w->wanted[w->count] = (struct prefetch){ .key = &w->keys[w->count], .db = db };
 		w->count++;
 	}
 }

@@ -9,7 +9,8 @@
 void digest_begin(struct replica *r, unsigned db, const struct key *k, struct digest *ret)
 {
 	const struct entry *e = keyspace_find(r->sh, db, k);
-	*ret = (struct digest){ .types = key_types(r->sh, db, k) };
+	*ret = (struct digest){ .types = key_types(r->sh, db, k),
+				.is_plain = replica_is_plain(r, k->partition) };
 	if (e != NULL)
 		ret->sum = digest_mix(digest_mix(0, entry_type(e)), entry_expire(e));
 }

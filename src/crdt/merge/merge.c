@@ -14,6 +14,7 @@
 #include "bulkhead/store/tracking.h"
 #include "bulkhead/store/unchanged.h"
 #include "merge/assembly.h"
+#include "merge/events.h"
 #include "merge/reference.h"
 #include "merge/settle.h"
 #include "merge/transact.h"
@@ -25,6 +26,8 @@
 #include "object/scratch.h"
 #include "object/size.h"
 #include "object/stamps.h"
+#include "plain/effects.h"
+#include "plain/form.h"
 #include "registry.h"
 #include "replica-local.h"
 
@@ -39,47 +42,8 @@ struct merge {
 	const struct span *span;         /* of a delta */
 	const struct key_filter *staged; /* NULL: the delta is for the partition itself */
 	enum refusal failure;            /* what it means if an operation is not applied */
-	/* A command raises its event once, not once per element. */
-	const char *last_event;
-	unsigned last_db;
-	struct slice last_key;
+	struct last_event last_event;
 };
-
-static void raise_event(struct merge *m, const struct object *o, size_t mark)
-{
-	const struct slice name = { o->key->ptr, o->key->len };
-	if (o->event == NULL || !(o->sh->notify & o->event_class) || o->data_db != o->db)
-		return;
-	/* The store's "new" comes before the event and its "del" after. */
-	if (object_data(o) != NULL)
-		mark = notify_mark(o->sh);
-	if (o->event_field.ptr != NULL) {
-		size_t subkeys = notify_subkey_mark(o->sh);
-		notify_subkey(o->sh, o->event_field.ptr, o->event_field.len);
-		notify_subkeys(o->sh, mark, subkeys, o->db, o->key, o->event);
-	}
-	if (o->event == m->last_event && o->db == m->last_db && slice_equals(name, m->last_key))
-		return;
-	m->last_event = o->event;
-	m->last_db = o->db;
-	m->last_key = name;
-	notify_first(o->sh, mark, o->db, o->key, o->event_class, o->event);
-}
-
-/* For raise_overwritten(); looks only if its events are wanted. */
-static int type_before(const struct replica *r, unsigned db, const struct key *k)
-{
-	if (!(r->sh->notify & (NOTIFY_OVERWRITTEN | NOTIFY_TYPE_CHANGED)))
-		return NOTIFY_NO_TYPE;
-	return notify_type_of(keyspace_find(r->sh, db, k));
-}
-
-/* A peer's SET. Its other overwrites arrive as a removal and new elements. */
-static void raise_overwritten(const struct object *o, int old_type)
-{
-	if (old_type != NOTIFY_NO_TYPE && o->event != NULL && strcmp(o->event, "set") == 0)
-		notify_overwritten(o->sh, o->db, o->key, old_type, TYPE_STRING);
-}
 
 /* Marks the input as malformed if it names an unknown type. */
 static unsigned read_types(struct wire *in)
@@ -102,10 +66,10 @@ static bool merge_key(struct merge *m, unsigned db, const struct key *k, unsigne
 		size_t events = notify_mark(r->sh);
 		if (!object_types[type]->merge(&o, &state, &m->sides))
 			return false;
-		raise_event(m, &o, events);
+		event_raise(&m->last_event, &o, events);
 	}
 	key_settle(r, db, k);
-	m->last_event = NULL;
+	m->last_event.name = NULL;
 	replica_release(r, mark);
 	return !in->is_bad;
 }
@@ -170,7 +134,7 @@ static void merge_init(struct merge *m, struct replica *r, unsigned partition,
 	vector_copy(&m->ours, replicated_vector(r->sh, partition));
 	m->theirs = theirs;
 	m->sides = (struct sides){ &m->ours, theirs };
-	m->last_event = NULL;
+	m->last_event.name = NULL;
 	m->staged = NULL;
 	m->failure = REFUSAL_MALFORMED;
 }
@@ -258,7 +222,7 @@ static void remove_objects(struct merge *m, const struct object *like, unsigned 
 			object_types[o.type]->remove(&o, op);
 		else
 			(void)object_types[o.type]->merge(&o, &(struct wire){ 0 }, &m->sides);
-		raise_event(m, &o, events);
+		event_raise(&m->last_event, &o, events);
 	}
 }
 
@@ -313,7 +277,7 @@ static bool apply_op(struct merge *m, struct op *op)
 		return true;
 	if (target == OP_REFERENCE)
 		return apply_reference(m, db, &k, op);
-	const int old_type = type_before(r, db, &k);
+	const int old_type = event_type_before(r->sh, db, &k);
 	const struct entry *old = find_indexed(r->sh, db, &k);
 	const uint64_t old_stamp = old != NULL ? old->stamp : 0;
 	struct object o = { .db = db, .key = &k, .reason = removal >> OP_REASON_SHIFT };
@@ -329,8 +293,8 @@ static bool apply_op(struct merge *m, struct op *op)
 		o.reason = removal >> OP_REASON_SHIFT;
 		if (!object_types[target]->apply(&o, op))
 			return false;
-		raise_overwritten(&o, old_type);
-		raise_event(m, &o, events);
+		event_raise_overwritten(&o, old_type);
+		event_raise(&m->last_event, &o, events);
 	}
 	key_settle(r, db, &k);
 	keep_indexed(r->sh, db, &k, op, old_stamp);
@@ -365,13 +329,32 @@ bool merge_staged_delta(struct replica *r, struct delta *d, const struct vector 
 	return vector_add(&d->context, &d->span) && apply_ops(&m);
 }
 
+/* The vector has the delta's span already, and so its form. */
+static enum refusal apply_body(struct merge *m)
+{
+	struct replica *r = m->r;
+	const bool was_plain = vector_is_plain(&m->ours);
+	const bool is_plain = span_term(m->span) != 0 ? replica_is_plain(r, m->partition) : was_plain;
+	if ((was_plain || is_plain) && !vector_includes(m->theirs, &m->ours))
+		return REFUSAL_DIVERGED;
+	if (was_plain != is_plain)
+		return m->in.left == 0 ? form_follow(r, m->partition) : REFUSAL_MALFORMED;
+	if (is_plain)
+		return effects_apply(r, m->partition, m->span, m->in);
+	form_keep_metadata(r);
+	if (!vector_add(m->theirs, m->span))
+		return REFUSAL_EPOCHS;
+	return apply_ops(m) ? REFUSAL_NONE : m->failure;
+}
+
 static enum refusal apply_delta(struct replica *r, void *arg)
 {
 	struct merge *m = arg;
-	if (!add_span(m, m->span) || !vector_add(m->theirs, m->span))
+	if (!add_span(m, m->span))
 		return REFUSAL_EPOCHS;
-	if (!apply_ops(m))
-		return m->failure;
+	const enum refusal refusal = apply_body(m);
+	if (refusal != REFUSAL_NONE)
+		return refusal;
 	const uint64_t end = r->sh->page->replica.end;
 	if (backlog_takes(r->sh, 1, r->merged_bytes + m->bytes.len))
 		backlog_append(r->sh, BACKLOG_MERGED, m->bytes);
@@ -445,6 +428,8 @@ bool merge_add_vector(struct replica *r, unsigned partition, const struct vector
 		if (!add_span(&m, &theirs->span[i]))
 			return false;
 	}
+	if (theirs->count > 0 && !replica_is_plain(r, partition))
+		form_keep_metadata(r);
 	return true;
 }
 
@@ -454,6 +439,10 @@ static enum refusal merge_databases(struct replica *r, unsigned partition, struc
 	struct wire in = wire_of(databases);
 	struct merge m;
 	merge_init(&m, r, partition, theirs);
+	if (vector_is_plain(theirs))
+		return REFUSAL_MALFORMED;
+	if (vector_is_plain(&m.ours))
+		return REFUSAL_GAP;
 	if (!merge_add_vector(r, partition, theirs))
 		return REFUSAL_EPOCHS;
 	r->sh->tx.fixed_stamp = tx_stamp(r->sh);
@@ -532,6 +521,8 @@ void merge_dump_key(struct replica *r, unsigned db, const struct key *k, struct 
 enum refusal replica_dump_state(struct replica *r, unsigned partition, struct buf *out)
 {
 	size_t start = out->len;
+	if (replica_is_plain(r, partition))
+		return REFUSAL_GAP;
 	wire_put_u8(out, partition);
 	wire_put_vector(out, replicated_vector(r->sh, partition));
 	for (unsigned db = 0; db < BH_MEMBER_DBS; db++) {

@@ -25,6 +25,8 @@
 #include "object/scratch.h"
 #include "object/stamps.h"
 #include "object/subscribers.h"
+#include "plain/effects.h"
+#include "plain/form.h"
 #include "registry.h"
 #include "replica-local.h"
 #include "types/stream/crdt/stream_object.h"
@@ -48,17 +50,26 @@ static struct replica *replica_of(const struct shard *sh)
 
 /* ---- effects ---- */
 
-static void record_flush(struct replica *r, unsigned flushed, unsigned partition)
+static void record_flush_of(struct replica *r, const struct effect *flush)
 {
-	const bool is_whole = partition == EFFECT_ALL_PARTITIONS;
-	const unsigned end = is_whole ? r->end : partition + 1;
-	for (unsigned p = is_whole ? r->first : partition; p < end; p++) {
-		const struct key k = { .partition = (uint8_t)p };
-		const struct object o = key_object(r, 0, &k, TYPE_STRING);
-		audit_cancel(r, p);
-		wire_put_u8(op_begin(&o, OP_FLUSH, 0),
-			    flushed == EFFECT_ALL_DBS ? OP_ALL_DBS : flushed);
-		object_op_end(&o);
+	const struct key k = { .partition = (uint8_t)flush->partition };
+	const struct object o = key_object(r, 0, &k, TYPE_STRING);
+	audit_cancel(r, k.partition);
+	wire_put_u8(op_begin(&o, OP_FLUSH, 0),
+		    flush->db == EFFECT_ALL_DBS ? OP_ALL_DBS : flush->db);
+	object_op_end(&o);
+}
+
+static void record_flush(struct replica *r, struct effect flush)
+{
+	const bool is_whole = flush.partition == EFFECT_ALL_PARTITIONS;
+	const unsigned end = is_whole ? r->end : flush.partition + 1u;
+	for (unsigned p = is_whole ? r->first : flush.partition; p < end; p++) {
+		flush.partition = (uint16_t)p;
+		if (replica_is_plain(r, p))
+			effects_record(r, &flush);
+		else if (replicated_keeps_metadata(r->sh)) /* else it has never been written */
+			record_flush_of(r, &flush);
 	}
 }
 
@@ -95,7 +106,7 @@ static void record_key_effect(struct replica *r, const struct effect *e)
 	struct buf *ops = &r->sh->recording.ops;
 	const size_t first_op = ops->len;
 	effect_spill_removals(r->sh, e, ops);
-	const bool is_plain = tx_has_scope(r->sh) && key_tables_with(r->sh, e->db, &k, tables) == 0;
+	const bool is_bare = tx_has_scope(r->sh) && key_tables_with(r->sh, e->db, &k, tables) == 0;
 	if (tables & ALL_TYPES << HIDDEN_SHADOW)
 		remove_shadows(r, e->db, &k);
 	if (tables != 0 && (e->kind == EFFECT_STRING_SET || e->kind == EFFECT_KEY_REMOVE))
@@ -113,8 +124,8 @@ static void record_key_effect(struct replica *r, const struct effect *e)
 		o.data_db = hidden_db(e->db, HIDDEN_SHADOW + TYPE_STRING);
 		string_note_key_ttl(&o);
 	}
-	if (is_plain && ops->len > first_op)
-		memcpy(ops->data + first_op, &(uint16_t){ e->partition | OP_TAG_PLAIN },
+	if (is_bare && ops->len > first_op)
+		memcpy(ops->data + first_op, &(uint16_t){ e->partition | OP_TAG_BARE },
 		       sizeof(uint16_t));
 }
 
@@ -145,9 +156,9 @@ static void emit(struct effect_sink *sink, const struct effect *e)
 	unsigned mark = replica_mark(r);
 	sh->tx.fixed_stamp = e->stamp;
 	if (e->kind == EFFECT_FLUSH)
-		record_flush(r, e->db, e->partition);
+		record_flush(r, *e);
 	else if (e->partition != EFFECT_ALL_PARTITIONS)
-		record_key_effect(r, e);
+		(form_prepare_write(r, e->partition) ? effects_record : record_key_effect)(r, e);
 	else if (e->kind == EFFECT_LIBRARY_PUT || e->kind == EFFECT_LIBRARY_REMOVE ||
 		 (e->kind == EFFECT_LIBRARY_VERSION && catalog_is_mark(e->member, e->member_len)))
 		record_library_change(r, e->stamp);
@@ -176,7 +187,7 @@ static void created(struct shard *sh, unsigned db, const struct key *k)
 {
 	struct replica *r = replica_of(sh);
 	struct object o = key_object(r, db, k, TYPE_STRING);
-	if (!object_has_meta(&o))
+	if (!object_has_meta(&o) || replica_is_plain(r, k->partition))
 		return;
 	unsigned mark = replica_mark(r);
 	o.data_db = hidden_db(db, HIDDEN_SHADOW + TYPE_STRING);
@@ -190,7 +201,7 @@ static void created(struct shard *sh, unsigned db, const struct key *k)
 static struct entry *transfer(struct shard *sh, struct value_transfer *t)
 {
 	struct replica *r = replica_of(sh);
-	if (!reference_is_worthwhile(r, t))
+	if (!reference_is_worthwhile(r, t) || replica_is_plain(r, t->to->partition))
 		return NULL;
 	if (t->overwritten != NULL)
 		mut_key_remove(sh, t->to_db, t->to, t->overwritten, REMOVE_OVERWRITTEN);
@@ -245,7 +256,8 @@ static bool was_delivered(struct shard *sh, unsigned db, const struct key *k, co
 	struct replica *r = replica_of(sh);
 	struct object o = key_object(r, db, k, TYPE_STREAM);
 	unsigned mark = replica_mark(r);
-	bool was = stream_object_was_delivered(&o, (struct slice){ group, len }, id);
+	const bool was = !replica_is_plain(r, k->partition) &&
+			 stream_object_was_delivered(&o, (struct slice){ group, len }, id);
 	replica_release(r, mark);
 	return was;
 }
@@ -272,7 +284,7 @@ static const struct tagged *sort_ops(struct replica *r, size_t *ret_count)
 	bool is_sorted = true;
 	struct tagged op = { 0 };
 	for (struct wire in = wire_of(slice_of_buf(&r->sh->recording.ops)); in.left > 0;) {
-		unsigned tag = (unsigned)wire_word(&in, sizeof(uint16_t)) & ~(unsigned)OP_TAG_PLAIN;
+		unsigned tag = (unsigned)wire_word(&in, sizeof(uint16_t)) & ~(unsigned)OP_TAG_FLAGS;
 		is_sorted &= tag >= op.tag;
 		op = (struct tagged){ tag, wire_section(&in) };
 		buf_append(index, &op, sizeof(op));
@@ -424,10 +436,26 @@ static void prepare(struct shard *sh)
 	replica_release(r, 0);
 }
 
+/* Gossip finds the cuts of a primary's backlogs by these records. With a gate, rounds make them. */
+static void section_begun(struct shard *sh, struct log_point point)
+{
+	struct replica *r = replica_of(sh);
+	if (sh->fence.has_primary && !sh->fence.is_in_use && !r->config.has_gate)
+		append(r, BACKLOG_SECTION, (struct slice){ (const uint8_t *)&point, sizeof(point) });
+}
+
+static void committed(struct shard *sh)
+{
+	if (!replica_of(sh)->config.has_gate)
+		backlog_publish(sh);
+}
+
 void record_span(struct replica *r, unsigned partition, const struct span *span)
 {
 	struct buf *delta = replica_buffer(r);
 	issue(r, partition, span, delta);
+	if (!replica_is_plain(r, partition))
+		form_keep_metadata(r);
 	if (backlog_takes(r->sh, 1, delta->len))
 		append(r, BACKLOG_OWN, slice_of_buf(delta));
 	else
@@ -457,8 +485,16 @@ void record_mark(struct replica *r)
 
 void record_attach(struct replica *r)
 {
-	r->recorder = (struct write_recorder){ before,    created, accessed,      subscribed,
-					       published, prepare, was_delivered, transfer };
+	r->recorder = (struct write_recorder){ .before = before,
+					       .created = created,
+					       .accessed = accessed,
+					       .subscribed = subscribed,
+					       .published = published,
+					       .prepare = prepare,
+					       .section_begun = section_begun,
+					       .committed = committed,
+					       .was_delivered = was_delivered,
+					       .transfer = transfer };
 	r->sh->recording.recorder = &r->recorder;
 	r->sh->recording.intent.use = STRING_PLAIN;
 	r->sh->recording.is_strong = r->config.is_strong;

@@ -9,8 +9,8 @@ void record_detach(struct replica *r);
 /* Shrinks the backlog some time after its large transactions have been sent. */
 void record_maintain(struct replica *r);
 
-/* Issues an empty delta with the span, which fits the vector. In a transaction that records nothing
- * else. */
+/* Issues an empty delta with the span, which fits the vector. It precedes the deltas of the
+ * open transaction. */
 void record_span(struct replica *r, unsigned partition, const struct span *span);
 /* The same to extend this node's span back to `first_ms`. */
 void record_merge_epochs(struct replica *r, unsigned partition, uint64_t first_ms);

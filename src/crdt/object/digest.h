@@ -18,6 +18,7 @@ struct digest {
 	uint64_t sum; /* 0: no such key */
 	uint64_t bytes, work;
 	unsigned types; /* that are yet to be completed */
+	bool is_plain;  /* the partition is, so neither stamps nor leftover dots count */
 	/* The place within one object; its type gives it a meaning. Starts at zero. */
 	struct digest_cursor {
 		uint64_t part, at, minor;

@@ -179,6 +179,13 @@ struct object_type {
 	 * out. The first appends the operations that create it. The second removes it. */
 	void (*record_local)(struct object *o);
 	void (*drop_local)(struct object *o);
+	/* Before an effect from the primary is applied: sets its keyspace event. `hint` is the enum
+	 * string_use of a string's effect, or the `count` that a GROUP_SET had. NULL: `events`. */
+	void (*name_event)(struct object *o, const struct effect *e, unsigned hint);
+	/* Effects need equal bytes, but merges may leave different ones. For a value that the first
+	 * selects, the second writes that part again as a client would. */
+	bool (*may_differ)(const struct entry *value);
+	void (*restate)(struct object *o);
 	/* For types that are made of cells (cell/cell.h). */
 	const char *const *events; /* names by enum change_event */
 	enum cell_content { CELL_BYTES, CELL_SCORE, CELL_NOTHING } content;

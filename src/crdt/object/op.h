@@ -61,6 +61,9 @@ unsigned op_removed_types(unsigned target, unsigned removal, struct wire *payloa
  * message. */
 struct buf *op_begin_tagged(struct replica *r, uint16_t tag);
 /* Added to a tag if the key had no metadata before the operation; for merge/prune_ops.c. */
-enum { OP_TAG_PLAIN = 1 << 15 };
+enum { OP_TAG_BARE = 1 << 15 };
+/* Added to a tag if the section is an effect (plain/effects.h). */
+enum { OP_TAG_EFFECT = 1 << 14 };
+enum { OP_TAG_FLAGS = OP_TAG_BARE | OP_TAG_EFFECT };
 
 #endif

@@ -17,7 +17,7 @@ const char *refusal_text(enum refusal refusal)
 			 "back across a restart"),
 		[REFUSAL_EPOCHS] = "the version vector is full; reconnect all peers",
 		[REFUSAL_MALFORMED] = "malformed replication data",
-		[REFUSAL_DIVERGED] = "a write refers to a value that was changed concurrently",
+		[REFUSAL_DIVERGED] = "a write does not fit this node's data",
 	};
 	return (unsigned)refusal < REFUSAL__COUNT ? texts[refusal] : "unknown error";
 }

@@ -46,8 +46,19 @@ static bool shares_a_write(const struct vector *a, const struct vector *b)
 	return false;
 }
 
+bool vector_is_foreign(const struct vector *v, const struct vector *history)
+{
+	return !vector_is_plain(v) && !vector_includes(history, v) && !shares_a_write(v, history);
+}
+
 bool vector_has_diverged(const struct vector *v, const struct vector *history)
 {
 	return vector_term(v) < vector_term(history) && !vector_includes(history, v) &&
-	       shares_a_write(v, history);
+	       !vector_is_foreign(v, history);
+}
+
+bool vectors_have_forked(const struct vector *a, const struct vector *b)
+{
+	return (vector_is_plain(a) || vector_is_plain(b)) && !vector_includes(a, b) &&
+	       !vector_includes(b, a);
 }

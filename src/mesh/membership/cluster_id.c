@@ -10,6 +10,7 @@
 #include "membership/cluster_id.h"
 
 #include "membership/members.h"
+#include "primary/forms.h"
 #include "transport/connection.h"
 #include "util/events.h"
 
@@ -31,9 +32,15 @@ static uint64_t expected_id(const struct mesh *m)
 bool cluster_id_check(struct mesh *m, struct mesh_stream *s)
 {
 	uint64_t id = expected_id(m);
-	if (id == 0 || s->cluster_id == 0 || id == s->cluster_id || m->origins.merge_data ||
-	    s->origins.merge_data)
+	if (id == 0 || s->cluster_id == 0 || id == s->cluster_id)
 		return true;
+	if (m->origins.merge_data || s->origins.merge_data) {
+		if (!forms_admit_merge(m))
+			connection_end(m, s, PEER_BYE_FAILED,
+				       "the cluster of node %u is converting its data for the merge",
+				       m->self.node_id);
+		return !s->is_finished;
+	}
 	connection_end(m, s, PEER_BYE_REFUSED,
 		       "foreign cluster with id " CLUSTER_ID_FORMAT
 		       ": node %u belongs to cluster " CLUSTER_ID_FORMAT

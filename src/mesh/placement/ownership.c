@@ -8,13 +8,15 @@
  * the members for any time. A node that should not hold a partition serves it until all owners do.
  *
  * A node's own span in the vector records that it has had a complete copy, so after a restart it
- * needs no owner to serve that partition again. It only waits while it is catching up.
+ * needs no owner to serve that partition again. It only waits while it is catching up. A plain
+ * partition (crdt/term.h) needs no such record, because it is always one that its primary has had.
  *
  * Invariant: `wants`, `serves` and `frozen` follow from the partition's state. A node serves only a
  * complete copy that it also wants.
  */
 #include "placement/ownership.h"
 
+#include "bulkhead/crdt/term.h"
 #include "membership/members.h"
 #include "membership/reach.h"
 #include "placement/load.h"
@@ -67,6 +69,11 @@ bool ownership_is_owner(const struct mesh *m, unsigned p)
 	return m->ownership.factor == 0
 		       ? placement_has(pl, m->self.node_id)
 		       : placement_owns(pl, p, ownership_copies(m, p), m->self.node_id);
+}
+
+bool ownership_was_complete(const struct mesh *m, unsigned p)
+{
+	return partset_has(&m->written, p) || vector_is_plain(stored_get(&m->partition[p].applied));
 }
 
 bool ownership_is_up(const struct mesh *m, const struct peer_link *l)
@@ -149,19 +156,23 @@ static void announce_changes(struct mesh *m)
 }
 
 /* The backlog may have a client's first write, which this process has not looked at yet. */
-static bool has_written_nothing(const struct mesh *m)
+static bool has_no_copy(const struct mesh *m)
 {
 	for (const struct worker_channel *c = m->channel; c < m->channel + m->self.shards; c++) {
 		if (c->is_ready && c->scanned < load_acquire(&c->page->replica.committed_own))
 			return false;
 	}
-	return partset_is_empty(&m->written);
+	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
+		if (ownership_was_complete(m, p))
+			return false;
+	}
+	return true;
 }
 
 void ownership_open(struct mesh *m, struct peer_link *l)
 {
 	/* An empty node served everything while it was alone; the peer must not be told so. */
-	if (has_written_nothing(m) && m->consensus == NULL) {
+	if (has_no_copy(m) && m->consensus == NULL) {
 		PARTSET_EACH (p, &m->ownership.serves)
 			ownership_set(m, p, COPY_INCOMING);
 	}
@@ -331,7 +342,7 @@ static enum copy_state after_incoming(struct mesh *m, unsigned p, const struct s
 		return COPY_RETIRING;
 	if (!is_synced(m, p, s->has_all_members))
 		return COPY_INCOMING;
-	if (partset_has(&m->written, p))
+	if (ownership_was_complete(m, p))
 		return when_complete(m, p);
 	if (s->is_alone)
 		return COPY_SERVING;
@@ -343,9 +354,9 @@ static enum copy_state after_serving(struct mesh *m, unsigned p, const struct si
 {
 	if (is_replaced(m, p))
 		return COPY_RETIRING;
-	if (has_written_nothing(m))
+	if (has_no_copy(m))
 		return s->is_alone ? COPY_SERVING : COPY_INCOMING;
-	if (!partset_has(&m->written, p))
+	if (!ownership_was_complete(m, p))
 		claim(m, p);
 	return m->ownership.factor == 0 ? when_complete(m, p) : COPY_SERVING;
 }
@@ -362,7 +373,7 @@ static enum copy_state next_state(struct mesh *m, unsigned p, const struct situa
 	case COPY_INCOMING:
 		return after_incoming(m, p, s);
 	case COPY_RETURNING:
-		return partset_has(&m->written, p) ? when_complete(m, p) : COPY_INCOMING;
+		return ownership_was_complete(m, p) ? when_complete(m, p) : COPY_INCOMING;
 	case COPY_SERVING:
 		return after_serving(m, p, s);
 	case COPY_RETIRING:
@@ -386,11 +397,11 @@ void ownership_on_channel_ready(struct mesh *m, const struct worker_channel *cha
 		enum copy_state state = m->ownership.state[p];
 		if (state == COPY_DROPPING)
 			release_cancel(m, p);
-		if (!partset_has(&m->written, p) && state != COPY_NONE)
+		if (!ownership_was_complete(m, p) && state != COPY_NONE)
 			ownership_set(m, p, COPY_INCOMING);
 		else if (state == COPY_DROPPING)
 			ownership_set(m, p, COPY_RETIRING);
-		else if (partset_has(&m->written, p) && !channel->has_reported)
+		else if (ownership_was_complete(m, p) && !channel->has_reported)
 			ownership_set(m, p, when_complete(m, p));
 	}
 	announce_changes(m); /* ahead of any PEER_ACK, which the announcement would void */

@@ -15,6 +15,8 @@ void ownership_set(struct mesh *m, unsigned p, enum copy_state state);
 /* Returns how many nodes should hold the partition. Needs a factor. */
 unsigned ownership_copies(const struct mesh *m, unsigned p);
 bool ownership_is_owner(const struct mesh *m, unsigned p);
+/* Returns true if this node's copy was complete at some time. */
+bool ownership_was_complete(const struct mesh *m, unsigned p);
 /* Returns true if the peer has announced its partitions and still talks. */
 bool ownership_is_up(const struct mesh *m, const struct peer_link *l);
 /* Returns true if the peer wants the partition or, while it is away, owns it. */

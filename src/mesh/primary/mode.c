@@ -4,10 +4,15 @@
  *
  * A new node has version 0, and so yields to any cluster that it joins. Nodes that form a new
  * cluster take primaries, unless one has `writers = any` and none has `writers = primary`.
+ *
+ * Only a primary can make a plain partition mergeable (forms.c). So a cluster has primaries for as
+ * long as it has such a partition, even one from a backup.
  */
 #include "primary/mode.h"
 
 #include "membership/members.h"
+#include "primary/forms.h"
+#include "transport/channel.h"
 #include "util/events.h"
 
 static void store(struct mesh *m, struct writers_mode mode)
@@ -37,7 +42,7 @@ void mode_merge(struct mesh *m, struct writers_mode mode)
 {
 	const struct writers_mode *own = &m->members.table.writers;
 	const bool has_primary_on_tie = mode.version > 0 || !find_setting(m, MESH_WRITERS_ANY) ||
-					find_setting(m, MESH_WRITERS_PRIMARY);
+					find_setting(m, MESH_WRITERS_PRIMARY) || forms_has_plain(m);
 	if (mode.version > own->version ||
 	    (mode.version == own->version && mode.has_primary != own->has_primary &&
 	     mode.has_primary == has_primary_on_tie))
@@ -60,9 +65,16 @@ void mode_tick(struct mesh *m)
 	bool is_unanimous = m->primary.stance.writers == other_mode(m), has_all = true;
 	for (unsigned i = 0; i < m->links; i++) {
 		const struct peer_link *l = m->link[i];
-		has_all &= l->primary.has_arrived;
+		has_all &= l->primary.has_arrived && l->report.has_arrived;
 		is_unanimous &= l->primary.stance.writers == other_mode(m);
 	}
+	if (!own.has_primary && forms_need_primary(m) &&
+	    (own.version == 0 || (has_all && members_hash(m) != 0))) {
+		store(m, (struct writers_mode){ own.version + (own.version != 0), true });
+		return;
+	}
+	if (own.has_primary && is_unanimous && (!channels_have_reported(m) || forms_has_plain(m)))
+		return;
 	/* An established mode stays unless all members want the other one. */
 	if (!is_unanimous && own.version != 0)
 		return;

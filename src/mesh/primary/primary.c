@@ -17,6 +17,7 @@
 #include "primary/quorum.h"
 #include "state/lookup.h"
 #include "sync/ack.h"
+#include "sync/diverged/terms.h"
 
 /* The routes tell clients where the primary is, also without cluster mode. */
 static void turn_on(struct mesh *m)
@@ -141,6 +142,7 @@ static void lead(struct mesh *m)
 		election_step(m);
 		handover_step(m);
 	} else if (m->consensus->role == ROLE_PRIMARY && m->consensus->successor == 0) {
+		(void)terms_mark(m, &pr->writable);
 		handover_step(m);
 	} else {
 		pr->handover.request.number = 0; /* it was meant for the primary */

@@ -6,6 +6,8 @@
  * Nodes with the same term can have concurrent writes too, from `writers = any` or from a failover
  * under an earlier release. If two cannot merge each other's, neither could ever lead. The one that
  * has the latest of those writes then leads without the other's, which merge when the pause ends.
+ * In a plain partition they never do. The other node has then diverged, unless it has joined with
+ * data of its own, for which the primary converts the partition (forms.c).
  *
  * Invariant: a node never defers the writes of a peer that has all of its own.
  */
@@ -79,6 +81,23 @@ static struct partset find_deferred(const struct mesh *m, const struct peer_link
 	return deferred;
 }
 
+static bool has_forked(const struct mesh *m, const struct peer_link *l, unsigned p)
+{
+	return m->consensus == NULL && vectors_have_forked(stored_get(&l->report.latest[p]),
+							   stored_get(&m->partition[p].fed));
+}
+
+static bool wins_fork(const struct mesh *m, const struct peer_link *l, unsigned p)
+{
+	const struct vector *ours = stored_get(&m->partition[p].fed),
+			    *theirs = stored_get(&l->report.latest[p]);
+	if (vector_is_foreign(theirs, ours) || vector_is_foreign(ours, theirs))
+		return vector_is_plain(ours);
+	return !partset_has(&l->primary.stance.writing, p) &&
+	       (m->primary.is_spread ? has_latest_write(m, l, p, p + 1)
+				     : has_latest_write(m, l, 0, BH_PARTITIONS));
+}
+
 void unmerged_assess(struct mesh *m)
 {
 	for (unsigned i = 0; i < m->links; i++) {
@@ -91,6 +110,8 @@ void unmerged_assess(struct mesh *m)
 				partset_add(&l->primary.deferred, p);
 			else if (has_diverged)
 				partset_remove(&l->primary.deferred, p);
+			else if (has_forked(m, l, p) && wins_fork(m, l, p))
+				partset_add(&l->primary.deferred, p);
 		}
 	}
 }

@@ -26,6 +26,7 @@
 #include "state/crash.h"
 #include "state/definitions.h"
 #include "state/diverged.h"
+#include "state/forms.h"
 #include "state/membership.h"
 #include "state/messages.h"
 #include "state/offsets.h"
@@ -160,8 +161,9 @@ struct cursor {
 	uint64_t live;       /* the furthest position so far; ahead of `position` in a replay */
 	uint64_t published;  /* messages before this position are not sent */
 	uint64_t replay_end; /* 0: no replay */
-	uint64_t pushed_ms;  /* own deltas stamped earlier have been passed */
-	uint64_t limit;      /* causal mode: the position of the last cut sent, + 1; else 0 */
+	uint64_t taken_ms;   /* own deltas stamped earlier have been passed */
+	uint64_t pushed_ms;  /* and have left */
+	uint64_t limit;      /* the position of the cut that it may reach, + 1; 0: there are no cuts */
 	uint64_t blocked_us; /* since when it waits for the disk or another shard, or 0 */
 	bool awaits_disk;    /* if it waits */
 	bool has_skipped;    /* writes, since the last batch */
@@ -172,6 +174,8 @@ struct link_push {
 	struct cursor cursor[BH_SHARDS_MAX];
 	unsigned first_shard; /* rotates, for fairness */
 	bool has_more;
+	bool lacks_cut;    /* the cursors' limits are no cut */
+	struct buf unsent; /* items that wait for the rest of their cut */
 	/* Until when the peer may be busy with large deltas; in strong mode, a cut with them. */
 	uint64_t merging_us, merging_index;
 	struct partset requested, replaying;
@@ -335,6 +339,7 @@ struct peer_link {
 	struct link_read_barrier read_barrier;
 	struct link_definition_acks definition_acks;
 	struct link_parts parts;
+	struct link_forms forms;
 };
 
 /* The state or piece that a worker is making for a peer. */
@@ -365,6 +370,7 @@ struct worker_channel {
 	uint64_t polled_us, polled_membership_hash;
 	uint64_t answered_us; /* when the last poll that was answered was sent */
 	uint64_t clock_ms, membership_hash, arena_epoch; /* as of the last WORKER_VECTORS */
+	unsigned membership;                             /* likewise; enum membership */
 	uint64_t committed, committed_done;              /* as of the last look at the backlog */
 	uint64_t scanned; /* own_last includes all records before this */
 	uint64_t received_ms, stable_ms, watermarks_us; /* of the last WORKER_WATERMARKS */
@@ -504,6 +510,8 @@ struct mesh {
 	struct load load;
 	struct primary primary;
 	struct divergence divergence;
+	struct forms forms;
+	struct live_cuts live_cuts;
 	struct parts parts;
 	struct group group;
 	struct loose loose;

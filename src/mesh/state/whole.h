@@ -1,8 +1,9 @@
-/* The state of sync/whole/: the transactions of a sole primary stay whole on its replicas (ADR 171,
- * tests/model/whole.pml). Causal and strong mode have their cuts instead.
+/* The state of sync/whole/: each replica of a sole primary is a prefix of its history (ADR 171,
+ * tests/model/whole.pml). Causal and strong mode have sync/causal/ instead.
  *
- * A *part* is a delta of a transaction that writes several partitions. A node is *torn* while it
- * may have a part without the others.
+ * The primary's stream goes from cut to cut (log/cut.h). The deltas between two cuts are the *parts*
+ * of the later one. A node is *whole* if its data is that of a cut, and *torn* while it may have a
+ * part without the others.
  */
 #ifndef BULKHEAD_MESH_STATE_WHOLE_H
 #define BULKHEAD_MESH_STATE_WHOLE_H
@@ -27,13 +28,17 @@ struct parts {
 	bool is_unknown;  /* a peer has sent writes, and was gone before it named their parts */
 	bool is_settled;  /* this node leads, and has dealt with the debt that it began with */
 	uint64_t lost_us; /* when it last began to lead without a part; or 0 */
-	uint64_t key
-		[BH_SHARDS_MAX]; /* of each shard's last cross-shard transaction in any backlog */
-	struct last_delta {
-		uint64_t lsn;
-		unsigned partition;
-		struct span span;
-	} last[BH_SHARDS_MAX];
+};
+
+/* The cuts of this node's backlogs, each as a position per shard (live_cuts.c). */
+struct live_cuts {
+	uint64_t latest[BH_SHARDS_MAX];
+	struct fifo earlier; /* some of them, oldest first, for a link that lags */
+	struct shard_sections {
+		struct fifo list;            /* those that begin after `latest`; struct backlog_section */
+		uint64_t read;               /* the position up to which it is complete */
+		uint64_t lsn, frame_position; /* of the last record; of the first with that LSN */
+	} sections[BH_SHARDS_MAX];
 };
 
 struct link_parts {
@@ -48,8 +53,8 @@ struct link_parts {
 	bool is_comparing; /* the request is to a primary, and its answer replaces a debt */
 	uint64_t asked_us;
 	/* Answering. */
-	enum { ANSWER_NONE, ANSWER_SCANNING, ANSWER_AWAITS_SHARDS } answer;
-	uint64_t awaited[BH_SHARDS_MAX]; /* backlog positions, and then keys */
+	enum { ANSWER_NONE, ANSWER_AWAITS_CUT } answer;
+	uint64_t awaited[BH_SHARDS_MAX]; /* backlog positions */
 	uint64_t sent_version;
 };
 
@@ -112,6 +117,7 @@ struct group {
 	bool awaits_permit;       /* a flush is due once loose.c permits it */
 	bool is_split;            /* some shards have been flushed, and wait for no other */
 	bool has_refusal;         /* a worker has refused a write of the round */
+	bool is_alone;            /* the last round went to one shard */
 	bool has_open_round;      /* one with parts was abandoned, and may yet be merged */
 	unsigned leftover_rounds; /* until the writes of closed links have reached the workers */
 

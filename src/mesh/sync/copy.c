@@ -153,7 +153,8 @@ static void send_offset(struct repair *r, unsigned p, bool needs_copy, uint64_t 
 static void adopt_if_permitted(struct mesh *m, unsigned p)
 {
 	struct repair *r = &m->partition[p].repair;
-	if (!group_permits_bypass(m, r->source, p, r->since_us))
+	if ((r->replaces || !group_can_hold(m, slice_of_buf(&r->reference))) &&
+	    !group_permits_bypass(m, r->source, p, r->since_us))
 		return;
 	(void)repair_merge_state(m, r->source, &r->reference);
 	buf_free(&r->reference);
@@ -176,18 +177,21 @@ static bool adopt(struct mesh *m, unsigned p, struct slice reference)
 
 /* ---- comparisons ---- */
 
-/* The answers of release 0.4.0 can leave removed elements in place. Such a source sends its copy
- * instead, as for a replacement. That goes to the spool if there is no room for it in memory. */
-static bool compares_keys(const struct repair *r)
+/* Plain partitions cannot be compared, and the answers of release 0.4.0 can leave removed elements in
+ * place. The source then sends its copy, which goes to the spool if there is no room in memory. */
+static bool compares_keys(const struct mesh *m, unsigned p)
 {
-	return !r->replaces && (r->source->stream->remote.recoveries & PEER_HELLO_REMOVALS) != 0;
+	const struct repair *r = &m->partition[p].repair;
+	return !r->replaces && !vector_is_plain(stored_get(&r->source->report.latest[p])) &&
+	       !vector_is_plain(stored_get(&m->partition[p].fed)) &&
+	       (r->source->stream->remote.recoveries & PEER_HELLO_REMOVALS) != 0;
 }
 
 static bool can_compare(const struct mesh *m, unsigned p, bool may_spool)
 {
 	const struct repair *r = &m->partition[p].repair;
 	return r->copy == REPAIR_ASKS_WORKER && !r->has_compared && m->consensus == NULL &&
-	       m->partition[p].channel->has_reported && (compares_keys(r) || may_spool);
+	       m->partition[p].channel->has_reported && (compares_keys(m, p) || may_spool);
 }
 
 static void retry_soon(struct mesh *m, unsigned p)
@@ -210,7 +214,7 @@ static void begin_comparison(struct mesh *m, unsigned p, bool may_spool)
 	size_t begin = worker_message_begin(queue, WORKER_DIFF_BEGIN);
 	wire_put_u8(queue, p);
 	wire_put_varint(queue, r->attempt);
-	wire_put_u8(queue, compares_keys(r) ? may_spool : DIFF_OF_COPY);
+	wire_put_u8(queue, compares_keys(m, p) ? may_spool : DIFF_OF_COPY);
 	wire_end_section(queue, begin);
 }
 

@@ -254,7 +254,7 @@ void inbox_step(struct mesh *m)
 		struct peer_link *l = m->link[i];
 		l->inbox.limit_bytes = link_held_bytes_max(m);
 		count_exempt(m, l);
-		if (inbox_is_full(l)) {
+		if (inbox_is_full(l) && m->group.stage != GROUP_IN_ROUND) {
 			shed(m, l);
 			count_exempt(m, l);
 		}

@@ -134,7 +134,7 @@ bool mesh_has_settled_messages(const struct mesh *m)
 static bool has_sent_own(const struct mesh *m, const struct peer_link *l)
 {
 	for (unsigned i = 0; i < m->self.shards && sends_writes_to(m, l); i++) {
-		if (l->push.cursor[i].published < m->messages.end[i])
+		if (l->push.cursor[i].published < m->messages.end[i] || l->push.unsent.len > 0)
 			return false;
 	}
 	return true;

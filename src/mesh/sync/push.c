@@ -6,9 +6,10 @@
  *
  * A transaction that is not durable leaves in one message, so that a power failure here leaves no
  * half of it on the peer. Every shard runs cross-shard transactions in key order, so the one with
- * the lowest key can always bring all its participants' cursors to its parts. A primary of all keys
- * sends durable transactions in one message too, since its successor does not wait for its return.
- * It marks their parts, and says when its stream has left that order (whole/parts.c).
+ * the lowest key can always bring all its participants' cursors to its parts.
+ *
+ * A primary of all keys sends all shards' records up to a cut in one message, so that its replicas
+ * can stay prefixes of its history. It says when a message ends elsewhere (whole/parts.c).
  *
  * A large transaction is sent in two passes. The first reads its deltas from the backlog in pieces,
  * as the link has room, and leaves the cursor alone. The second is the ordinary one, with stubs in
@@ -19,8 +20,10 @@
  */
 #include "sync/push.h"
 
+#include "bulkhead/base/scratch.h"
 #include "bulkhead/store/channels.h"
 #include "bulkhead/store/tx.h"
+#include "sync/whole/live_cuts.h"
 #include "sync/whole/parts.h"
 #include "transport/channel.h"
 #include "transport/flow.h"
@@ -33,6 +36,10 @@ enum { BATCH_BYTES_MIN = CHUNK_BYTES / 16 };
 enum { WHOLE_FRAME_BYTES_MAX = 1 << 20, DELTA_PIECE_BYTES = 64 << 10 };
 /* A peer that merges large deltas more slowly than this counts as stalled. */
 enum { MERGED_BYTES_PER_US = 2 };
+/* The records up to a cut leave without the rest if they exceed this. */
+enum { CUT_BYTES_MAX = 32 << 20 };
+/* With appendfsync always, they wait for one slow disk this long. No client has had its replies. */
+enum { DISK_PATIENCE_US = 100 * 1000 };
 
 struct reader {
 	struct worker_channel *channel;
@@ -47,11 +54,12 @@ struct reader {
 struct batch {
 	struct mesh *m;
 	struct peer_link *link;
-	struct buf *out;
+	struct buf *out; /* the message, which begins at `begin` and takes the pieces */
 	size_t begin;
+	struct buf *records; /* the same, or link_push.unsent while they wait for a cut */
 	uint64_t passed;
 	uint64_t room;
-	bool marks_parts, has_disorder;
+	bool marks_parts;
 	struct reader *reader; /* by shard */
 	struct buf head, part; /* of the piece that is being made */
 };
@@ -193,7 +201,8 @@ static bool may_have_subscribers(const struct peer_link *l, struct slice publish
 
 static bool is_full(const struct batch *b)
 {
-	return b->out->len - b->begin >= b->room || b->passed >= PASS_BYTES_MAX;
+	return b->out->len - b->begin >= b->room || b->passed >= PASS_BYTES_MAX ||
+	       b->link->push.unsent.len >= CUT_BYTES_MAX;
 }
 
 /* ---- pieces ---- */
@@ -282,8 +291,8 @@ static void put_stub(struct batch *b, enum peer_item item, const struct delta *d
 		     uint64_t length)
 {
 	struct link_push *push = &b->link->push;
-	wire_put_u8(b->out, item);
-	delta_put_piece(b->out, delta->head, length, length, (struct slice){ 0 });
+	wire_put_u8(b->records, item);
+	delta_put_piece(b->records, delta->head, length, length, (struct slice){ 0 });
 	push->merging_us =
 		max_u64(push->merging_us, b->m->now.mono_us) + length / MERGED_BYTES_PER_US;
 	if (b->m->consensus != NULL)
@@ -292,36 +301,17 @@ static void put_stub(struct batch *b, enum peer_item item, const struct delta *d
 
 /* ---- records ---- */
 
-static void put_disorder(struct batch *b)
-{
-	if (!b->marks_parts || b->has_disorder)
-		return;
-	b->has_disorder = true;
-	wire_put_u8(b->out, PEER_ITEM_DISORDER);
-	wire_put_bytes(b->out, (struct slice){ 0 });
-}
-
-static enum peer_item item_of(const struct batch *b, const struct reader *r)
-{
-	const struct frame *f = frame_at(r->cursor);
-	if (!is_delta(&r->head))
-		return PEER_ITEM_PUBLISH;
-	const bool is_part = r->head.shards != 0 || f->end - f->begin > r->head.bytes;
-	return is_part && b->marks_parts ? PEER_ITEM_PART : PEER_ITEM_DELTA;
-}
-
 static void put_record(struct batch *b, struct reader *r)
 {
 	const struct backlog_record *record = &r->head;
+	const enum peer_item delta_item = b->marks_parts ? PEER_ITEM_PART : PEER_ITEM_DELTA;
 	struct delta delta;
-	if (r->cursor->position < r->cursor->live || record->kind == BACKLOG_MERGED)
-		put_disorder(b);
 	if (is_delta(record) && frame_at(r->cursor)->is_large) {
 		if (delta_decode(record->payload, &delta))
-			put_stub(b, item_of(b, r), &delta, record->payload_bytes);
+			put_stub(b, delta_item, &delta, record->payload_bytes);
 	} else {
-		wire_put_u8(b->out, item_of(b, r));
-		wire_put_bytes(b->out, record->payload);
+		wire_put_u8(b->records, is_delta(record) ? delta_item : PEER_ITEM_PUBLISH);
+		wire_put_bytes(b->records, record->payload);
 	}
 }
 
@@ -336,7 +326,7 @@ static void take(struct batch *b, struct reader *r)
 	if (record->kind == BACKLOG_OWN && is_live) {
 		struct wire head = wire_of(record->payload);
 		sends |= partset_has(&b->link->ownership.wants, wire_u8(&head));
-		c->pushed_ms = tx_stamp_ms(wire_u64(&head));
+		c->taken_ms = tx_stamp_ms(wire_u64(&head));
 	} else if (record->kind == BACKLOG_PUBLISH) {
 		sends = (c->position >= c->published || FAULT_BREAKS("mesh.publish_once")) &&
 			!holds_messages_for(b->m, b->link) &&
@@ -357,7 +347,8 @@ static void take(struct batch *b, struct reader *r)
 static void take_frame(struct batch *b, struct reader *r)
 {
 	uint64_t lsn = r->head.lsn, key = r->head.key;
-	while (b->out->len - b->begin < WHOLE_DELTA_BYTES_MAX && peek(r) != NULL &&
+	while (b->out->len - b->begin + b->link->push.unsent.len < WHOLE_DELTA_BYTES_MAX &&
+	       peek(r) != NULL &&
 	       r->head.lsn == lsn && r->head.key == key && send_pieces(b, r))
 		take(b, r);
 }
@@ -520,9 +511,106 @@ uint64_t push_oldest_unsent(const struct mesh *m, const struct worker_channel *c
 	return oldest;
 }
 
+/* ---- cuts ---- */
+
+static bool is_replaying(const struct mesh *m, const struct link_push *push)
+{
+	for (unsigned i = 0; i < m->self.shards; i++) {
+		if (push->cursor[i].replay_end != 0)
+			return true;
+	}
+	return false;
+}
+
+static bool has_reached_cut(const struct mesh *m, const struct link_push *push)
+{
+	for (unsigned i = 0; i < m->self.shards; i++) {
+		const struct cursor *c = &push->cursor[i];
+		const bool is_excused = m->sends_only_durable && c->blocked_us != 0 && c->awaits_disk &&
+					(elapsed_us(m, c->blocked_us) > DISK_PATIENCE_US ||
+					 m->channel[i].crash.is_stopped);
+		if (c->position + 1 != c->limit && !is_excused)
+			return false;
+	}
+	return true;
+}
+
+/* A cursor that has skipped records can be beyond every cut so far. It then waits for the next. */
+static void choose_cut(const struct mesh *m, struct link_push *push, uint64_t room)
+{
+	uint64_t from[BH_SHARDS_MAX];
+	bool is_beyond = false;
+	for (unsigned i = 0; i < m->self.shards; i++) {
+		struct cursor *c = &push->cursor[i];
+		is_beyond |= c->live + 1 > c->limit;
+		c->limit = max_u64(c->limit, c->live + 1);
+		from[i] = c->limit - 1;
+	}
+	const bool replays = is_replaying(m, push);
+	push->lacks_cut |= is_beyond;
+	if (!replays && !push->lacks_cut && !has_reached_cut(m, push))
+		return;
+	const uint64_t *cut =
+		live_cuts_choose(&m->live_cuts, m->self.shards, from, replays ? UINT64_MAX : room);
+	push->lacks_cut &= cut == NULL;
+	for (unsigned i = 0; i < m->self.shards && cut != NULL; i++)
+		push->cursor[i].limit = cut[i] + 1;
+}
+
+/* Moves the records that have waited into the message, unless the rest of their cut can follow. */
+static void end_batch(struct batch *b, size_t empty_len)
+{
+	const struct mesh *m = b->m;
+	struct link_push *push = &b->link->push;
+	bool has_skipped = false;
+	for (unsigned i = 0; i < m->self.shards; i++)
+		has_skipped |= push->cursor[i].has_skipped;
+	const bool is_ordered = b->records == &push->unsent && !has_skipped;
+	const bool is_at_cut = is_ordered && has_reached_cut(m, push);
+	if (is_ordered && !is_at_cut && push->unsent.len < CUT_BYTES_MAX)
+		return;
+	buf_append(b->out, push->unsent.data, push->unsent.len);
+	buf_clear(&push->unsent);
+	scratch_shrink(&push->unsent, WINDOW_BYTES);
+	if (b->marks_parts && !is_at_cut && (has_skipped || b->out->len > empty_len)) {
+		wire_put_u8(b->out, PEER_ITEM_DISORDER);
+		wire_put_bytes(b->out, (struct slice){ 0 });
+	}
+	for (unsigned i = 0; i < m->self.shards; i++) {
+		push->cursor[i].has_skipped = false;
+		push->cursor[i].pushed_ms = push->cursor[i].taken_ms;
+	}
+}
+
+/* ---- a batch ---- */
+
+/* A cursor that waits for a cut is blocked by the shard that lacks a part. */
+static void review_cursor(struct mesh *m, struct peer_link *l, const struct worker_channel *channel)
+{
+	struct cursor *c = &l->push.cursor[channel->shard];
+	if (c->replay_end != 0 && c->position >= c->replay_end)
+		end_replay(l, channel);
+	if (!is_at_end(c, channel)) {
+		l->push.has_more = true; /* nothing announces an fsync */
+		wake_in(m, max_u64(BATCH_US, elapsed_us(m, c->blocked_us) / 4));
+	} else if (!parts_apply(m) || c->position >= channel->committed) {
+		c->blocked_us = 0;
+	} else if (c->position < m->live_cuts.latest[channel->shard]) {
+		c->blocked_us = 0;
+		l->push.has_more = true;
+		wake_in(m, l->push.unsent.len == 0 && has_reached_cut(m, &l->push) ? 0 : BATCH_US);
+	} else if (c->blocked_us == 0) {
+		c->blocked_us = m->now.mono_us;
+		c->awaits_disk = false;
+	}
+}
+
 void push_send(struct mesh *m, struct peer_link *l)
 {
 	struct reader reader[BH_SHARDS_MAX];
+	struct batch b = { .m = m, .link = l, .out = link_out(l), .reader = reader };
+	b.marks_parts = parts_apply(m);
+	b.room = max_u64(flow_room(l), BATCH_BYTES_MIN);
 	for (unsigned i = 0; i < m->self.shards; i++) {
 		begin_replay(l, &m->channel[i]);
 		reader[i] = (struct reader){
@@ -533,38 +621,30 @@ void push_send(struct mesh *m, struct peer_link *l)
 							    : find_durable_lsn(m, &m->channel[i]),
 			.sends_only_durable = channel_sends_only_durable(m, &m->channel[i]),
 		};
+		if (!b.marks_parts && m->causal == NULL)
+			l->push.cursor[i].limit = 0;
 	}
-	struct batch b = { .m = m, .link = l, .out = link_out(l), .reader = reader };
-	b.marks_parts = parts_apply(m);
-	b.room = max_u64(flow_room(l), BATCH_BYTES_MIN);
-	size_t len_before = b.out->len;
+	if (b.marks_parts)
+		choose_cut(m, &l->push, b.room);
+	const size_t len_before = b.out->len;
 	b.begin = peer_begin(b.out, PEER_BATCH);
-	size_t len_empty = b.out->len;
-	fill(&b);
-	for (unsigned i = 0; i < m->self.shards; i++) {
-		if (l->push.cursor[i].has_skipped)
-			put_disorder(&b);
-		l->push.cursor[i].has_skipped = false;
+	const size_t empty_len = b.out->len;
+	b.records = b.marks_parts && !is_replaying(m, &l->push) ? &l->push.unsent : b.out;
+	if (b.records == b.out) {
+		buf_append(b.out, l->push.unsent.data, l->push.unsent.len);
+		buf_clear(&l->push.unsent);
 	}
-	buf_free(&b.head);
-	buf_free(&b.part);
+	fill(&b);
 	if (is_full(&b))
 		wake_in(m, 0);
+	end_batch(&b, empty_len);
+	buf_free(&b.head);
+	buf_free(&b.part);
 	wire_end_section(b.out, b.begin);
-	if (b.out->len == len_empty)
+	if (b.out->len == empty_len)
 		b.out->len = len_before;
 
 	l->push.has_more = !partset_is_empty(&l->push.requested);
-	for (unsigned i = 0; i < m->self.shards; i++) {
-		struct cursor *c = &l->push.cursor[i];
-		if (c->replay_end != 0 && c->position >= c->replay_end)
-			end_replay(l, &m->channel[i]);
-		if (is_at_end(c, &m->channel[i])) {
-			c->blocked_us = 0;
-			continue;
-		}
-		/* Nothing announces an fsync. */
-		l->push.has_more = true;
-		wake_in(m, max_u64(BATCH_US, elapsed_us(m, c->blocked_us) / 4));
-	}
+	for (unsigned i = 0; i < m->self.shards; i++)
+		review_cursor(m, l, &m->channel[i]);
 }

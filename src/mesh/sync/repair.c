@@ -331,7 +331,9 @@ static void start(struct mesh *m, unsigned p, unsigned *states)
 		return;
 	}
 	const bool replaces = replace_is_due(m, p) || divergence_has(&m->divergence, p);
-	if (!partset_has(&l->repair.needs_state, p) && !replaces) {
+	const bool is_converted = vector_is_plain(stored_get(&m->partition[p].fed)) &&
+				  !vector_is_plain(causal_goal(m, l, p));
+	if (!partset_has(&l->repair.needs_state, p) && !replaces && !is_converted) {
 		partset_add(&l->repair.to_pull, p);
 		r->stage = REPAIR_PULL;
 	} else if (!replaces && unawaited_must_save(m, p)) {
@@ -339,12 +341,13 @@ static void start(struct mesh *m, unsigned p, unsigned *states)
 		return;
 	} else if (*states < STATES_IN_FLIGHT_MAX) {
 		if (*states == 0 && l->repair.synced == 0 && r->refusal == REFUSAL_NONE &&
-		    !replaces)
+		    !replaces && !is_converted)
 			events_log(m, false,
 				   "peer %s: state sync from node %u, whose backlog no longer "
 				   "has the missing writes",
 				   l->peer->address, l->peer->node_id);
-		if (partset_has(&l->repair.got_state, p) && r->refusal == REFUSAL_NONE)
+		if (partset_has(&l->repair.got_state, p) && r->refusal == REFUSAL_NONE &&
+		    !is_converted)
 			events_set_error(m, &l->peer->error, l->stream,
 					 "state sync repeats because writes outrun the backlog: "
 					 "raise peer-backlog-size on that peer");

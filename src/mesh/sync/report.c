@@ -83,7 +83,7 @@ void report_send(struct mesh *m, struct peer_link *l)
 	for (unsigned i = 0; i < m->self.shards; i++) {
 		const struct worker_channel *channel = &m->channel[i];
 		const struct cursor *c = &l->push.cursor[i];
-		bool is_current = c->position >= channel->committed;
+		bool is_current = c->position >= channel->committed && l->push.unsent.len == 0;
 		/* An answer from before the clock was set back may promise too much (ADR 167). */
 		const uint64_t clock_ms =
 			min_u64(channel->clock_ms, m->now.wall_ms + CLOCK_SKEW_MAX_MS);

@@ -34,7 +34,7 @@ bool channels_have_reported(const struct mesh *m)
 
 bool channels_have_settled(struct mesh *m, uint64_t since_us, uint64_t *round)
 {
-	bool have_answered = true, is_decided = true, is_applied = true;
+	bool have_answered = true, is_decided = true, is_applied = true, is_alone = false;
 	for (unsigned i = 0; i < m->self.shards; i++) {
 		struct worker_channel *channel = &m->channel[i];
 		bool is_current = channel->is_ready && channel->polled_us >= since_us;
@@ -46,11 +46,13 @@ bool channels_have_settled(struct mesh *m, uint64_t since_us, uint64_t *round)
 	for (unsigned i = 0; i < m->self.shards; i++) {
 		uint64_t staged = load_acquire(&m->channel[i].page->round.staged);
 		is_decided &= staged == load_acquire(&m->channel[0].page->round.staged);
-		is_applied &= !shardpage_is_in_round(m->channel[i].page);
+		const bool is_in_round = shardpage_is_in_round(m->channel[i].page);
+		is_applied &= !is_in_round;
+		is_alone |= is_in_round && load_acquire(&m->channel[i].page->round.is_alone);
 		*round = max_u64(*round, staged);
 	}
 	wake_in(m, BATCH_US);
-	return !is_decided || is_applied;
+	return !(is_decided || is_alone) || is_applied;
 }
 
 uint64_t channel_durable_lsn(const struct worker_channel *channel)

@@ -31,6 +31,9 @@ void mut_renew(struct shard *sh, struct entry *e);
 /* The same for a value that may have moved to `block`, with the same encoding and dots. The caller
  * has freed the old block. */
 void mut_renew_at(struct shard *sh, struct entry *e, void *block);
+/* Puts `moved`, which holds the same key, in the place of `e` in the tables, and frees `e`. */
+void mut_replace_entry(struct shard *sh, unsigned db, const struct key *k, struct entry *e,
+		       struct entry *moved);
 /* Takes the key out of the tables and the counters and frees its entry, which stays readable until
  * the transaction's end. Its value's block stays. No effect. */
 void mut_detach(struct shard *sh, unsigned db, const struct key *k, struct entry *e);

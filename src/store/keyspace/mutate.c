@@ -108,7 +108,7 @@ struct entry *mut_place(struct shard *sh, unsigned db, const struct key *k, stru
 	if (old == NULL && !sh->post.is_replacing)
 		notify(sh, db, k, NOTIFY_NEW, "new");
 	sh->post.is_replacing = false;
-	if (replicated_is_recording(sh) && old == NULL && plan->type != TYPE_STRING)
+	if (old == NULL && plan->type != TYPE_STRING && replicated_records_merges(sh))
 		sh->recording.recorder->created(sh, db, k);
 	return e;
 }
@@ -130,6 +130,18 @@ void mut_renew_at(struct shard *sh, struct entry *e, void *block)
 		memcpy(pointer, &block, sizeof(block));
 	}
 	mut_renew(sh, e);
+}
+
+void mut_replace_entry(struct shard *sh, unsigned db, const struct key *k, struct entry *e,
+		       struct entry *moved)
+{
+	struct keyspace *ks = keyspace_at(sh, db, k->partition);
+	dict_replace(sh, &ks->keys, k->hash, e, moved);
+	if (e->flags & ENTRY_TTL)
+		dict_replace(sh, &ks->expires, k->hash, e, moved);
+	if (e->flags & ENTRY_FIELD_TTL)
+		dict_replace(sh, &ks->subexpires, k->hash, e, moved);
+	arena_free(sh, e);
 }
 
 void mut_detach(struct shard *sh, unsigned db, const struct key *k, struct entry *e)
@@ -275,9 +287,8 @@ struct entry *mut_value_move(struct shard *sh, unsigned from_db, const struct ke
 			     struct entry *old)
 {
 	struct entry *e = move_entry(sh, from_db, from_key, from, db, k, old);
-	/* Partitions are loaded independently, and peers need the contents under new dots. */
-	if (from_key->partition != k->partition || replicated_membership(sh) != 0 ||
-	    replicated_is_recording(sh)) {
+	/* Partitions are loaded independently, and a merge needs the contents under new dots. */
+	if (from_key->partition != k->partition || replicated_keeps_metadata(sh)) {
 		mut_emit_value(sh, db, k, e, old != NULL);
 		emit_remove(sh, from_db, from_key, from, REMOVE_DELETED);
 		return e;

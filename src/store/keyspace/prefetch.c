@@ -106,7 +106,7 @@ unsigned keyspace_prefetch(const struct shard *sh, const struct prefetch *wanted
 {
 	struct probe probes[PREFETCH_MAX], found[PREFETCH_MAX];
 	BH_ASSERT(n <= PREFETCH_MAX);
-	if (sh->recording.recorder != NULL) /* counters and TTLs have a second entry */
+	if (replicated_records_merges(sh)) /* counters and TTLs have a second entry */
 		(void)follow(probes, aim_at_keys(sh, wanted, n, true, probes), found);
 	unsigned entries = follow(probes, aim_at_keys(sh, wanted, n, false, probes), found);
 	return entries + follow(probes, aim_at_elements(wanted, found, entries, probes), found);

@@ -35,7 +35,8 @@ static inline struct dot_slot dot_slot_in_array(uint32_t index, uint32_t count)
 /* Returns true if elements written to this database get dots. */
 static inline bool dots_are_on(const struct shard *sh, unsigned db)
 {
-	return __builtin_expect(keyspace_root_of(sh)->member.membership != 0, 0) &&
+	const unsigned membership = keyspace_root_of(sh)->member.membership;
+	return __builtin_expect(membership != 0, 0) && !(membership & MEMBERSHIP_PLAIN) &&
 	       db_holds_data(db);
 }
 

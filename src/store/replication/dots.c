@@ -5,6 +5,7 @@
 #include "bulkhead/store/pack.h"
 #include "keyspace/mutate-local.h"
 #include "replication/dots-local.h"
+#include "replication/fold-local.h"
 
 static const struct element_ops *ops_of(enum value_type type)
 {
@@ -186,4 +187,22 @@ struct entry *mut_value_restamp(struct shard *sh, unsigned db, const struct key 
 	memcpy(e->lru, lru, sizeof(lru));
 	mut_emit_value(sh, db, k, e, true);
 	return e;
+}
+
+bool value_has_metadata(const struct entry *e)
+{
+	return (e->flags & ENTRY_FOLDED) || entry_dots(e) != NULL || has_inline_dots(e);
+}
+
+/* A new entry gives back the room that the metadata took. */
+void mut_value_shed(struct shard *sh, unsigned db, const struct key *k, struct entry *e)
+{
+	tx_lock_partition(sh, k->partition);
+	fold_before_change(sh, db, k, e);
+	struct entry_plan plan = entry_plan_of(e);
+	(void)dots_adapt(sh, db, &plan);
+	struct entry *bare = entry_create(sh, k->ptr, k->len, &plan);
+	bare->stamp = e->stamp;
+	memcpy(bare->lru, e->lru, sizeof(e->lru));
+	mut_replace_entry(sh, db, k, e, bare);
 }

@@ -196,14 +196,8 @@ static struct entry *make_room(struct shard *sh, unsigned visible, const struct 
 		tx_touch(sh, e, used + more);
 		return e;
 	}
-	struct keyspace *ks = keyspace_at(sh, visible, k->partition);
 	struct entry *moved = memcpy(arena_alloc(sh, used + more), e, used);
-	dict_replace(sh, &ks->keys, k->hash, e, moved);
-	if (e->flags & ENTRY_TTL)
-		dict_replace(sh, &ks->expires, k->hash, e, moved);
-	if (e->flags & ENTRY_FIELD_TTL)
-		dict_replace(sh, &ks->subexpires, k->hash, e, moved);
-	arena_free(sh, e);
+	mut_replace_entry(sh, visible, k, e, moved);
 	return moved;
 }
 
@@ -262,7 +256,7 @@ static bool fold(struct shard *sh, const struct table *t, struct entry *meta)
 /* Only on a member does a flush take the hidden tables along. */
 static bool may_fold(const struct shard *sh)
 {
-	return replicated_membership(sh) != 0;
+	return replicated_keeps_metadata(sh);
 }
 
 struct sample {

@@ -65,8 +65,9 @@ void replicated_begin_version_3(struct shard *sh)
 
 struct cluster_member replicated_join_members(struct cluster_member a, struct cluster_member b)
 {
-	unsigned disputed =
-		(a.membership ^ b.membership) & (MEMBERSHIP_CONVERTED | MEMBERSHIP_GROUPS_SHARED);
+	const unsigned disputed =
+		(a.membership ^ b.membership) & (MEMBERSHIP_CONVERTED | MEMBERSHIP_GROUPS_SHARED |
+						 MEMBERSHIP_PLAIN | MEMBERSHIP_SHED);
 	const bool is_a_earlier = cut_precedes(a.cut, b.cut);
 	return (struct cluster_member){
 		.membership = (a.membership | b.membership) & ~disputed,

@@ -15,7 +15,7 @@ struct entry *mut_unchanged_bits(struct shard *sh, unsigned db, const struct key
 	char digits[NUM_I64_MAX];
 	uint8_t bytes[sizeof(uint64_t) + 1];
 	uint64_t len, begin = first / 8, end = (first + count + 7) / 8;
-	if (!replicated_is_recording(sh))
+	if (!replicated_records_merges(sh))
 		return e;
 	const struct watcher *savepoint = watch_savepoint(sh);
 	memcpy(bytes, entry_string(e, digits, &len) + begin, end - begin);
@@ -44,7 +44,7 @@ static struct entry *remove_ttl(struct shard *sh, unsigned db, const struct key 
 static struct entry *persist(struct shard *sh, unsigned db, const struct key *k, struct entry *e,
 			     const void *field, uint64_t len)
 {
-	if (!replicated_is_recording(sh))
+	if (!replicated_records_merges(sh))
 		return e;
 	const struct watcher *savepoint = watch_savepoint(sh);
 	const uint64_t stamp = e->stamp;

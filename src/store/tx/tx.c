@@ -279,6 +279,8 @@ static void finish(struct shard *sh, bool is_committed)
 	}
 	if (sh->journal.frame.len > 0 && is_committed && sh->journal.on_commit != NULL)
 		sh->journal.on_commit(sh);
+	if (is_committed && sh->fence.has_primary && sh->recording.recorder != NULL)
+		sh->recording.recorder->committed(sh);
 	tx_unlock(sh);
 	if (sh->watches)
 		watch_settle(sh, is_committed);

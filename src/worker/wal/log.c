@@ -756,6 +756,12 @@ void log_note_arrival(struct worker *w)
 		wal_note_arrival(&w->log->wal.sectioner);
 }
 
+void log_release(struct worker *w)
+{
+	hand_over(w->log);
+	wal_release(words(w), UINT64_MAX);
+}
+
 bool log_begin_section(struct worker *w)
 {
 	if (w->shards == 1)

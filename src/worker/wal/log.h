@@ -40,6 +40,8 @@ void log_note_marker(struct worker *w, const struct request_head *marker);
 void log_abandon_batch(struct worker *w, unsigned slot);
 /* Call after reading a ring's tail, and before running the requests that it shows. */
 void log_note_arrival(struct worker *w);
+/* Makes what the other shards log from now on depend on this shard's frames, as a reply does. */
+void log_release(struct worker *w);
 /* Between transactions: logs an empty frame that begins a section (log/section.h). Returns false if
  * the buffer has no room now. */
 bool log_begin_section(struct worker *w);

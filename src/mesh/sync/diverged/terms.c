@@ -10,6 +10,7 @@
 
 #include "bulkhead/mesh/unsent.h"
 #include "membership/reach.h"
+#include "primary/forms.h"
 #include "transport/channel.h"
 
 bool terms_apply(const struct mesh *m)
@@ -52,8 +53,9 @@ static bool holds_vector(const struct mesh *m, unsigned p, const struct vector *
 
 bool terms_refuse_state(const struct mesh *m, unsigned p, const struct vector *v)
 {
-	return holds_vector(m, p, v) ||
-	       (terms_apply(m) && vector_has_diverged(v, stored_get(&m->partition[p].fed)));
+	const struct vector *fed = stored_get(&m->partition[p].fed);
+	return holds_vector(m, p, v) || (terms_apply(m) && vector_has_diverged(v, fed)) ||
+	       (m->consensus == NULL && vectors_have_forked(v, fed));
 }
 
 /* A node that is behind both would diverge itself if it took the unsent writes. But a primary may
@@ -80,65 +82,87 @@ bool terms_differ(const struct mesh *m, const struct peer_link *l, unsigned p)
 bool terms_hold_delta(const struct mesh *m, const struct delta *delta)
 {
 	const unsigned p = delta->partition;
-	return span_term(&delta->span) != 0 && terms_apply(m) &&
-	       (may_be_writing(m, p) ||
-		!vector_includes(&delta->context, stored_get(&m->partition[p].fed)));
+	const struct vector *fed = stored_get(&m->partition[p].fed);
+	const uint64_t term = span_term(&delta->span);
+	if (term == 0)
+		return false;
+	return (vector_is_plain(fed) && !term_is_plain(term)) ||
+	       (terms_apply(m) && (may_be_writing(m, p) || !vector_includes(&delta->context, fed)));
 }
 
-/* A delta without operations changes no data. One without a context is of a node that joins. */
+/* A plain partition takes only its next delta. Elsewhere a delta without operations changes no data,
+ * and one without a context is of a node that joins. */
 bool terms_refuse_delta(const struct mesh *m, const struct delta *delta)
 {
-	const uint64_t term = vector_term(stored_get(&m->partition[delta->partition].fed));
+	const struct vector *fed = stored_get(&m->partition[delta->partition].fed);
+	const uint64_t term = vector_term(fed);
+	if (term_is_plain(term))
+		return m->consensus == NULL && !vector_includes(&delta->context, fed);
 	return term != 0 && vector_term(&delta->context) < term && terms_apply(m) &&
 	       (delta->form != DELTA_WHOLE || delta->ops.len > 0) && delta->context.count > 0;
 }
 
 /* ---- marking ---- */
 
-/* Returns the term that the partition needs, or 0. After a handover it needs none, since the
- * successor has every write. But if that happened on one side of a split, and the other side had a
- * failover, the winning record may have the lower term in its vector. */
-static uint64_t find_term(const struct mesh *m, unsigned p)
+/* Returns the least term that tells the partition's history from any other, or 0. After a handover it
+ * needs none, since the successor has every write. But if that happened on one side of a split, and
+ * the other side had a failover, the winning record may have the lower term in its vector. A peer
+ * with the same term can have other writes if either node was restored from a backup. */
+static uint64_t least_term(const struct mesh *m, unsigned p, uint64_t of_record)
 {
 	const struct leadership_record *record = &m->members.table.primary[p];
+	const struct vector *fed = stored_get(&m->partition[p].fed);
 	const uint64_t marked = vector_term(stored_get(&m->partition[p].applied));
 	uint64_t term = 0;
+	if (m->consensus != NULL)
+		return 0;
 	if (!partset_has(&m->primary.active, p))
 		return record->reason == REASON_FIRST || reason_is_handover(record->reason)
 			       ? 0
-			       : term_of_record(record->term, record->node_id);
+			       : of_record;
 	for (unsigned i = 0; i < m->links; i++) {
 		const struct peer_link *l = m->link[i];
 		if (!partset_has(&l->report.behind, p) ||
 		    l->primary.rank[p] != leadership_rank(record))
 			continue;
-		const uint64_t theirs = vector_term(stored_get(&l->report.latest[p]));
-		if (theirs > marked)
-			term = max_u64(term, max_u64(term_of_record(record->term, record->node_id),
-						     theirs + 1) |
-						     TERM_IS_RETROACTIVE);
+		const struct vector *v = stored_get(&l->report.latest[p]);
+		const uint64_t theirs = vector_term(v);
+		if (theirs > marked || (theirs == marked && term_is_plain(marked) && !vector_includes(fed, v)))
+			term = max_u64(term, max_u64(of_record, theirs + 1));
 	}
 	return term;
 }
 
-static bool lacks_term(const struct mesh *m, unsigned p, uint64_t term)
+/* Returns the term that the partition needs, or 0. Its form changes only while it is written. */
+static uint64_t find_term(const struct mesh *m, struct form_policy *policy, unsigned p)
 {
+	const struct leadership_record *record = &m->members.table.primary[p];
 	const struct vector *applied = stored_get(&m->partition[p].applied);
-	return term != 0 && term <= TERM_MAX && applied->count < VECTOR_SPANS_MAX - 1 &&
-	       !vector_covers(applied, term_span(term).last) &&
-	       m->partition[p].channel->has_reported;
+	const uint64_t marked = vector_term(applied);
+	const bool has_form = m->members.table.protocol >= PEER_VERSION_5 || marked >= TERM_WITH_FORM;
+	const uint64_t of_record = term_of_record(record->term, record->node_id, has_form);
+	const bool is_plain = partset_has(&m->primary.writable, p) ? forms_choose(m, policy, p)
+								   : term_is_plain(marked);
+	uint64_t term = least_term(m, p, of_record);
+	if (is_plain != term_is_plain(marked))
+		term = max_u64(term, max_u64(of_record, marked + 1));
+	if (term <= marked || term >= TERM_MAX || applied->count >= VECTOR_SPANS_MAX - 1 ||
+	    !m->partition[p].channel->has_reported)
+		return 0;
+	return term >= TERM_WITH_FORM ? term_in_form(term, is_plain) : term;
 }
 
-/* A request is repeated only after a poll has shown that the worker has refused it. */
+/* A request is repeated only after a poll has shown that the worker has not carried it out. */
 struct partset terms_mark(struct mesh *m, const struct partset *partitions)
 {
 	struct partset unmarked = { 0 };
+	struct form_policy policy = forms_policy(m);
 	for (unsigned i = 0; i < m->self.shards; i++) {
 		struct worker_channel *channel = &m->channel[i];
 		const bool may_ask = channel->is_ready && !channel->is_marking;
 		PARTSET_RANGE (p, partitions, channel->first, channel->end) {
-			const uint64_t term = find_term(m, p);
-			if (!lacks_term(m, p, term))
+			const uint64_t term = find_term(m, &policy, p);
+			if (term == 0)
 				continue;
 			partset_add(&unmarked, p);
 			if (!may_ask)

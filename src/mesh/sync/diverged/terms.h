@@ -17,7 +17,7 @@ bool terms_differ(const struct mesh *m, const struct peer_link *l, unsigned p);
 /* Returns true if a state with that vector must not be merged. */
 bool terms_refuse_state(const struct mesh *m, unsigned p, const struct vector *v);
 /* For a delta whose context is there. Return true if it must wait until this node's partition is
- * replaced or fenced, and if it is an unsent write. */
+ * replaced, converted or fenced, and if it is an unsent write. */
 bool terms_hold_delta(const struct mesh *m, const struct delta *delta);
 bool terms_refuse_delta(const struct mesh *m, const struct delta *delta);
 

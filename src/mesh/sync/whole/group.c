@@ -1,10 +1,9 @@
-/* Merges the parts of a transaction together, in a round (crdt/round.h), so that no reader sees
- * some of them.
+/* Takes a replica from one cut of its primary to a later one in a round (crdt/round.h), so that no
+ * reader sees a write without those before it.
  *
- * From the first write that may be a part on, all that the inbox and repair feed waits here. Once
- * the other parts have been fed too (parts.c), it all goes into one round. Writes to a single
- * partition need none, and wait only behind others. If the source of a part is gone before that,
- * the group is dropped, and the node stays whole.
+ * All that the inbox and repair feed waits here. Once the other parts of its cut have been fed too
+ * (parts.c), it all goes into one round. If their source is gone before that, the group is dropped,
+ * and the node stays whole.
  *
  *   IDLE → IN_ROUND → IDLE               every worker has answered
  *          IN_ROUND → UNSETTLED → IDLE   one has declined, stalled or lost its socket
@@ -152,13 +151,23 @@ void group_note_bypass(struct mesh *m, struct peer_link *l, unsigned p)
 	m->group.must_flush |= m->group.bytes > 0;
 }
 
-/* A copy or a diff takes the worker's memory, and is for the partition as the worker has it. */
+/* A mergeable copy or a diff is for the partition as the worker has it. */
+bool group_can_hold(const struct mesh *m, struct slice state)
+{
+	struct wire in = wire_of(state);
+	struct vector v;
+	(void)wire_u8(&in);
+	if (!state_is_reference(state))
+		return state.len <= limit_bytes(m);
+	return wire_vector(&in, &v) && vector_is_plain(&v);
+}
+
 bool group_defer_state(struct mesh *m, struct peer_link *l, struct slice state)
 {
 	const bool is_reference = state_is_reference(state);
 	if (!is_reference)
 		parts_note_disorder(l);
-	if (!is_reference && state.len <= limit_bytes(m))
+	if (group_can_hold(m, state))
 		return defer(m, l, WORKER_STATE_PUT, state, true);
 	if (!is_reference && parts_apply(m))
 		m->undo.failure = "a state was too large to wait";
@@ -245,6 +254,25 @@ static void drop(struct mesh *m)
 
 /* ---- rounds ---- */
 
+/* A round that was declined stays staged on the other shards, where it prevents direct reads. */
+static bool is_any_staged(const struct mesh *m)
+{
+	bool is_staged = false;
+	for (unsigned i = 0; i < m->self.shards; i++)
+		is_staged |= shardpage_is_in_round(m->channel[i].page);
+	return is_staged && channels_have_reported(m);
+}
+
+static uint64_t choose_shards(const struct mesh *m)
+{
+	uint64_t shards = 0;
+	for (unsigned i = 0; i < m->self.shards; i++)
+		shards |= (uint64_t)(m->group.items[i].len > 0) << i;
+	if (__builtin_popcountll(shards) == 1 && !is_any_staged(m))
+		return shards;
+	return UINT64_MAX >> (BH_SHARDS_MAX - m->self.shards);
+}
+
 static void start_round(struct mesh *m)
 {
 	struct group *g = &m->group;
@@ -253,12 +281,14 @@ static void start_round(struct mesh *m)
 	g->since_us = m->now.mono_us;
 	g->in_round = g->partitions;
 	g->has_refusal = false;
-	g->unanswered = 0;
-	for (unsigned i = 0; i < m->self.shards; i++) {
+	g->unanswered = choose_shards(m);
+	g->is_alone = __builtin_popcountll(g->unanswered) == 1;
+	for (uint64_t left = g->unanswered; left != 0; left &= left - 1) {
+		const unsigned i = (unsigned)__builtin_ctzll(left);
 		struct buf *fields = &m->channel[i].chunk;
-		g->unanswered |= 1ull << i;
 		buf_clear(fields);
-		round_put_head(fields, &(struct round_head){ .number = g->round });
+		round_put_head(fields,
+			       &(struct round_head){ .number = g->round, .is_alone = g->is_alone });
 		buf_append(fields, g->items[i].data, g->items[i].len);
 		channel_put(&m->channel[i], WORKER_ROUND, slice_of_buf(fields));
 		if (fields->cap > OUTPUT_BYTES_MAX)
@@ -289,7 +319,7 @@ static void abandon_round(struct mesh *m)
 {
 	struct group *g = &m->group;
 	g->stage = GROUP_UNSETTLED;
-	g->has_open_round |= !partset_is_empty(&g->in_round);
+	g->has_open_round |= !partset_is_empty(&g->in_round) && !g->is_alone;
 	g->since_us = m->now.mono_us + 1;
 	drop(m);
 }
@@ -310,12 +340,11 @@ void group_note_refusal(struct mesh *m, unsigned p)
 	parts_recheck(m, p);
 }
 
-void group_close_channel(struct mesh *m, const struct worker_channel *channel)
+void group_close_channel(struct mesh *m)
 {
 	if (m->causal != NULL)
 		return;
 	m->parts.is_complete &= m->group.stage != GROUP_IN_ROUND;
-	m->parts.key[channel->shard] = 0;
 	abandon_round(m);
 }
 
@@ -332,15 +361,6 @@ void group_close_link(struct mesh *m, struct peer_link *l)
 }
 
 /* ---- the steps ---- */
-
-/* A round that was declined stays staged on the other shards, where it prevents direct reads. */
-static bool is_any_staged(const struct mesh *m)
-{
-	bool is_staged = false;
-	for (unsigned i = 0; i < m->self.shards; i++)
-		is_staged |= shardpage_is_in_round(m->channel[i].page);
-	return is_staged && channels_have_reported(m);
-}
 
 static void review_round(struct mesh *m)
 {

@@ -8,7 +8,9 @@ bool group_defer_delta(struct mesh *m, struct peer_link *l, const struct delta *
 		       struct slice bytes);
 bool group_defer_state(struct mesh *m, struct peer_link *l, struct slice state);
 bool group_defer_message(struct mesh *m, struct slice message);
-/* No round can hold a copy or a diff. Call the first when one is complete. It is to be merged once
+/* Returns true for a state that can wait in the group. */
+bool group_can_hold(const struct mesh *m, struct slice state);
+/* No round can hold a mergeable copy or a diff. Call the first when one is complete. It is to be merged once
  * the second returns true for that time. The third is for one that bypasses group_defer_state(). */
 void group_expect_bypass(struct peer_link *l);
 bool group_permits_bypass(struct mesh *m, const struct peer_link *l, unsigned p, uint64_t since_us);
@@ -22,7 +24,7 @@ bool group_has_leftovers(const struct mesh *m);
 void group_on_shard_cut(struct mesh *m, const struct worker_channel *channel, uint64_t round);
 void group_on_declined(struct mesh *m, struct wire *in);
 void group_note_refusal(struct mesh *m, unsigned p);
-void group_close_channel(struct mesh *m, const struct worker_channel *channel);
+void group_close_channel(struct mesh *m);
 /* After the link's last deltas were fed. */
 void group_close_link(struct mesh *m, struct peer_link *l);
 /* After the input of a step, and before the election. */

@@ -1,19 +1,17 @@
-/* Tells whether this node has a part of a transaction without the others (state/whole.h).
+/* Tells whether this node has a part of a cut without the others (state/whole.h).
  *
- * Each node knows the parts of all transactions that it has a part of, as one vector per partition.
- * The primary finds them in its backlogs. Its live stream marks them, and has a whole transaction
- * in one message. Repair works per partition, so after a replay, a state or a gap in the stream the
- * receiver asks the sender for its vectors. The answer waits until the sender's shards have ended
- * the transactions that it had begun.
+ * Each node knows the parts of all cuts that it has a part of, as one vector per partition. The
+ * primary finds them in its backlogs, and each message of its live stream ends at a cut. Repair works
+ * per partition, so after a replay, a state or a gap in the stream the receiver asks the sender for
+ * its vectors. The answer waits for a cut with all that the sender had by then.
  *
  * A node that has diverged drops its unsent transactions partition by partition (sync/diverged/).
  * So from the first on, the successor's term counts as a part in each of those partitions.
  *
- * Where a node cannot tell, as for the data that it has at its start, it takes every write for a
- * part. That can only make a peer wait for more.
+ * A primary of release 0.4.0 marks only the parts of transactions, and only those stay together.
  *
  * Invariant: if the node is not torn, and no shard has lost a durable part of its WAL before this
- * process started, then `fed` without the deferred writes has each transaction whole or not at all.
+ * process started, then `fed` without the deferred writes is a cut.
  */
 #include "sync/whole/parts.h"
 
@@ -93,33 +91,13 @@ static void need(struct mesh *m, unsigned p, const struct vector *v)
 
 /* ---- this node's writes ---- */
 
-static void need_own(struct parts *parts, unsigned p, const struct span *span)
-{
-	stored_add(&parts->needed.of[p], span);
-	parts->changed[p] = ++parts->version;
-}
-
-void parts_note_record(struct mesh *m, const struct backlog_record *record)
-{
-	for (uint64_t left = record->shards; left != 0; left &= left - 1) {
-		uint64_t *key = &m->parts.key[__builtin_ctzll(left)];
-		*key = max_u64(*key, record->key);
-	}
-}
-
-void parts_note_delta(struct mesh *m, const struct backlog_record *record, unsigned p,
-		      const struct span *span)
+void parts_note_delta(struct mesh *m, unsigned p, const struct span *span)
 {
 	struct parts *parts = &m->parts;
-	struct last_delta *last = &parts->last[m->partition[p].channel->shard];
 	if (!parts_apply(m))
 		return;
-	const bool is_same_frame = last->span.last != 0 && last->lsn == record->lsn;
-	if (is_same_frame)
-		need_own(parts, last->partition, &last->span);
-	if (is_same_frame || record->shards != 0)
-		need_own(parts, p, span);
-	*last = (struct last_delta){ record->lsn, p, *span };
+	stored_add(&parts->needed.of[p], span);
+	parts->changed[p] = ++parts->version;
 }
 
 void parts_assume(struct mesh *m, unsigned first, unsigned end)
@@ -337,28 +315,25 @@ void parts_on_ask(const struct mesh *m, struct peer_link *l, struct wire *in)
 {
 	if (!wire_require(in, l->parts.answer == ANSWER_NONE))
 		return;
-	l->parts.answer = ANSWER_SCANNING;
+	l->parts.answer = ANSWER_AWAITS_CUT;
 	for (unsigned i = 0; i < m->self.shards; i++)
 		l->parts.awaited[i] = load_acquire(&m->channel[i].page->replica.committed);
 }
 
 /* A shard that is down has all its parts in the backlog, or else those are lost (push.c). */
-static bool has_reached(const struct worker_channel *channel, const struct link_parts *own)
+static bool has_reached(const struct worker_channel *channel, uint64_t cut, uint64_t awaited)
 {
-	const uint64_t awaited = own->awaited[channel->shard];
 	if (!channel->is_ready)
 		return !channel->crash.is_stopped || !channel->has_reported ||
 		       channel->scanned >= channel->crash.backlog_end;
-	if (own->answer == ANSWER_SCANNING)
-		return channel->scanned >= min_u64(awaited, channel->page->replica.committed);
-	return channel->committed_done >= awaited && channel->scanned >= channel->committed;
+	return cut >= awaited && channel->scanned >= cut;
 }
 
 static bool have_all_reached(struct mesh *m, const struct link_parts *own)
 {
 	for (unsigned i = 0; i < m->self.shards && parts_apply(m); i++) {
-		if (!has_reached(&m->channel[i], own)) {
-			wake_in(m, BATCH_US); /* a shard that writes nothing does not wake gossip */
+		if (!has_reached(&m->channel[i], m->live_cuts.latest[i], own->awaited[i])) {
+			wake_in(m, BATCH_US);
 			return false;
 		}
 	}
@@ -369,11 +344,7 @@ static void answer(struct mesh *m, struct peer_link *l)
 {
 	struct link_parts *own = &l->parts;
 	struct parts *parts = &m->parts;
-	if (own->answer == ANSWER_SCANNING && have_all_reached(m, own)) {
-		memcpy(own->awaited, parts->key, sizeof(own->awaited));
-		own->answer = ANSWER_AWAITS_SHARDS;
-	}
-	if (own->answer != ANSWER_AWAITS_SHARDS || !have_all_reached(m, own))
+	if (own->answer == ANSWER_NONE || !have_all_reached(m, own))
 		return;
 	if (!parts->is_complete)
 		parts_assume(m, 0, BH_PARTITIONS);

@@ -13,10 +13,7 @@ struct partset parts_lacking(const struct mesh *m);
 
 /* ---- this node's writes ---- */
 
-/* For each backlog record in order; and then, if it is an own delta. */
-void parts_note_record(struct mesh *m, const struct backlog_record *record);
-void parts_note_delta(struct mesh *m, const struct backlog_record *record, unsigned p,
-		      const struct span *span);
+void parts_note_delta(struct mesh *m, unsigned p, const struct span *span);
 /* Any write that these partitions have may be a part. */
 void parts_assume(struct mesh *m, unsigned first, unsigned end);
 /* The primary's copy has replaced the partition. No peer may wait for the dropped writes, and the
@@ -32,10 +29,10 @@ void parts_recheck(struct mesh *m, unsigned p);
 /* ---- a peer's writes ---- */
 
 void parts_on_part(struct peer_link *l, const struct delta *delta);
-/* The peer's next writes are not in the order of its transactions, or some are missing. */
+/* The peer's next writes do not end at a cut, or some are missing. */
 void parts_note_disorder(struct peer_link *l);
 bool parts_may_include(const struct peer_link *l, const struct delta *delta);
-/* Returns true if `fed` has all parts of the transactions of which the peer has sent one. */
+/* Returns true if `fed` has all parts of the cuts of which the peer has sent one. */
 bool parts_have_arrived(const struct mesh *m, const struct peer_link *l);
 /* Returns true if the peer has named all parts that it has sent; and if the workers also have those
  * of all other partitions than `p`. */

@@ -126,7 +126,7 @@ enum filter_load filter_load_chunk(struct filter_editor *ed, uint64_t first, int
 		return FILTER_TOO_LONG;
 	/* Between members, the bits of a Bloom filter can only be set. */
 	const enum filter_edit_kind kind =
-		replicated_is_recording(ed->sh) ? FILTER_COMBINE : FILTER_PUT;
+		replicated_records_merges(ed->sh) ? FILTER_COMBINE : FILTER_PUT;
 	for (uint64_t at = 0, n; at < chunk->len; at += n) {
 		n = chunk->len - at < FILTER_PAGE_BYTES ? chunk->len - at : FILTER_PAGE_BYTES;
 		filter_edit(ed,

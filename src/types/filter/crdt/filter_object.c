@@ -687,6 +687,12 @@ static bool digest(struct object *o, struct digest *d)
 	return false;
 }
 
+static void name_event(struct object *o, const struct effect *e, unsigned hint)
+{
+	(void)hint;
+	set_event(o, e->offset);
+}
+
 static const struct window_type windows = { dump_window, merge_window, list_written,
 					    .growth = window_growth };
 
@@ -694,7 +700,8 @@ static const struct window_type windows = { dump_window, merge_window, list_writ
 	OBJECT_METHODS(record, record_removal, apply, dump, merge, digest, convert, \
 		       outlives_removal), \
 		.merge_piece = merge_piece, .windows = &windows, \
-		.unwritten_bytes = unwritten_bytes, .drop_derived = record_removal
+		.unwritten_bytes = unwritten_bytes, .drop_derived = record_removal, \
+		.name_event = name_event
 
 const struct object_type bloom_object = { FILTER_METHODS };
 const struct object_type cuckoo_object = { FILTER_METHODS };

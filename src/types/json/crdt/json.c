@@ -5,6 +5,7 @@
 #include "bulkhead/json/location.h"
 #include "bulkhead/json/print.h"
 #include "bulkhead/resp/writer.h"
+#include "bulkhead/store/notify.h"
 #include "object/digest.h"
 #include "types/json/crdt/document-local.h"
 
@@ -61,9 +62,21 @@ static bool outlives_removal(const struct effect *e)
 	return e->operation == JSON_OP_SET && e->member_len == 0;
 }
 
+static void name_event(struct object *o, const struct effect *e, unsigned hint)
+{
+	static const char *const events[] = { [JSON_OP_SET] = "json.set",
+					      [JSON_OP_INCREMENT] = "json.numincrby",
+					      [JSON_OP_INSERT] = "json.arrinsert",
+					      [JSON_OP_REMOVE] = "json.del" };
+	(void)hint;
+	o->event = e->operation <= JSON_OP_REMOVE ? events[e->operation] : NULL;
+	o->event_class = NOTIFY_MODULE;
+}
+
 const struct object_type json_object = {
 	OBJECT_METHODS(json_record_effect, drop_metadata, json_apply, json_dump, json_merge,
 		       digest_piece, convert, outlives_removal),
 	.windows = &json_windows,
 	.drop_derived = drop_metadata,
+	.name_event = name_event,
 };

@@ -793,10 +793,28 @@ static bool outlives_removal(const struct effect *e)
 	return e->kind == EFFECT_LIST_INSERT;
 }
 
+static void name_event(struct object *o, const struct effect *e, unsigned hint)
+{
+	const struct entry *data = object_data(o);
+	const uint64_t length = data != NULL && entry_type(data) == TYPE_LIST ? list_count(data) : 0;
+	const bool inserts = e->kind == EFFECT_LIST_INSERT;
+	enum list_op kind = inserts ? OP_LINSERT : OP_LREM;
+	(void)hint;
+	if (e->kind == EFFECT_LIST_SET)
+		kind = OP_LSET;
+	else if (e->offset == 0 && length > 0)
+		kind = inserts ? OP_LPUSH : OP_LPOP;
+	else if (e->offset + e->count == length)
+		kind = inserts ? OP_RPUSH : OP_RPOP;
+	o->event = events[kind];
+	o->event_class = NOTIFY_LIST;
+}
+
 const struct object_type list_object = {
 	OBJECT_METHODS(record, record_removal, apply, dump, merge, list_digest, convert,
 		       outlives_removal),
 	.remove = remove_list,
 	.merge_piece = merge_piece,
 	.parts = &parts,
+	.name_event = name_event,
 };

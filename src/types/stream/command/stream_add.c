@@ -233,7 +233,7 @@ static void add(struct exec *x, struct options *o)
 	}
 	if (!next_id(x, o, ed.stream, &id) || !encode_fields(x, o->id_at + 1, ed.stream, &fields))
 		return;
-	if (!o->has_id && replicated_is_recording(x->sh))
+	if (!o->has_id && replicated_records_merges(x->sh))
 		id = mut_stream_unique_id(&ed, id);
 	mut_stream_add(&ed, id, &fields);
 	if (ed.stream->idmp)

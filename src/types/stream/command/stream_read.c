@@ -265,7 +265,7 @@ static void count_read(struct delivery *d, const struct stream *s, struct stream
 static bool was_delivered(const struct delivery *d, struct stream_id id)
 {
 	struct shard *sh = d->ed.sh;
-	return replicated_is_recording(sh) &&
+	return replicated_records_merges(sh) &&
 	       sh->recording.recorder->was_delivered(sh, d->ed.db, d->ed.key, d->group->name,
 						     d->group->name_len, id);
 }

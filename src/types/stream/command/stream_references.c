@@ -43,7 +43,7 @@ static void remove_later(struct stream_edit *ed, const struct stream_id *ids, si
 	const struct stream_id max_deleted = s->max_deleted;
 	for (size_t i = 0; i < count; i++)
 		(void)mut_stream_remove(ed, ids[i]);
-	if (count > 0 && !replicated_is_recording(ed->sh))
+	if (count > 0 && !replicated_records_merges(ed->sh))
 		mut_stream_set_id(ed, s->last, max_deleted, s->added);
 }
 

@@ -379,10 +379,32 @@ static void dump(struct object *o, struct buf *out)
 
 /* Adds a piece of the table in the cursor's `minor`, or after the tables the marks. Returns true
  * after those. */
+/* In a plain partition the group itself has what records have elsewhere. */
+static bool digest_plain_group(const struct object *o, const struct stream_group *g,
+			       struct digest *d)
+{
+	const uint64_t group = digest_bytes(d, 0, slice_of_group(g));
+	for (const uint64_t limit = d->work + DIGEST_PIECE; d->cursor.at < g->pending.count;) {
+		if (d->work >= limit)
+			return false;
+		const struct stream_item *item = otree_item(
+			&stream_item_type, otree_at(&g->pending, &stream_item_type, d->cursor.at++));
+		const struct stream_pending *p = item->ptr;
+		const uint64_t id = digest_mix(digest_mix(group, item->id.ms), item->id.seq);
+		digest_add(d, o,
+			   digest_bytes(d, digest_mix(id, p->count),
+					(struct slice){ p->consumer->name, p->consumer->name_len }));
+	}
+	digest_add(d, o, digest_mix(digest_mix(group, g->last.ms), g->last.seq));
+	return true;
+}
+
 static bool digest_group(struct replicated_stream *s, const struct stream_group *g,
 			 struct digest *d)
 {
 	struct group_records records;
+	if (d->is_plain)
+		return digest_plain_group(s->o, g, d);
 	if (d->cursor.minor == RECORD_TABLES) {
 		stream_groups_digest(s, g, d);
 		return true;
@@ -714,6 +736,59 @@ static bool outlives_removal(const struct effect *e)
 	       e->kind == EFFECT_STREAM_SET_ID;
 }
 
+/* ---- plain partitions ---- */
+
+static const struct stream_group *find_group(const struct object *o, const struct effect *e)
+{
+	const struct entry *data = object_data(o);
+	if (data == NULL || entry_type(data) != TYPE_STREAM)
+		return NULL;
+	return stream_group_find(entry_value(data),
+				 (struct stream_name){ e->member, (uint32_t)e->member_len });
+}
+
+static void name_event(struct object *o, const struct effect *e, unsigned hint)
+{
+	static const char *const events[EFFECT__COUNT] = {
+		[EFFECT_STREAM_ADD] = "xadd",
+		[EFFECT_STREAM_INSERT] = "xadd",
+		[EFFECT_STREAM_REMOVE] = "xdel",
+		[EFFECT_STREAM_TRIM] = "xtrim",
+		[EFFECT_STREAM_SET_ID] = "xsetid",
+		[EFFECT_GROUP_REMOVE] = "xgroup-destroy",
+		[EFFECT_CONSUMER_REMOVE] = "xgroup-delconsumer",
+	};
+	const struct stream_name consumer = { e->value, (uint32_t)e->value_len };
+	const struct stream_group *g;
+	o->event = events[e->kind];
+	o->event_class = NOTIFY_STREAM;
+	if (e->kind == EFFECT_GROUP_SET && hint != GROUP_SET_BY_READING)
+		o->event = find_group(o, e) == NULL ? "xgroup-create" : "xgroup-setid";
+	else if (e->kind == EFFECT_CONSUMER_SET && (g = find_group(o, e)) != NULL &&
+		 stream_consumer_find(g, consumer) == NULL)
+		o->event = "xgroup-createconsumer";
+}
+
+/* Each node works out the position of a group by itself. */
+static bool may_differ(const struct entry *e)
+{
+	return ((const struct stream *)entry_value(e))->groups.count > 0;
+}
+
+static void restate(struct object *o)
+{
+	struct replicated_stream s = { .o = o };
+	struct buf *name = replica_buffer(o->r);
+	const struct stream_group *g;
+	mut_stream_open(&s.data, o->sh, o->db, o->key, object_data(o));
+	for (uint64_t rank = 0; (g = stream_groups_at(&s, rank)) != NULL; rank++) {
+		buf_clear(name);
+		buf_append(name, g->name, g->name_len);
+		(void)mut_group_set(&s.data, (struct stream_name){ slice_of_buf(name).ptr, g->name_len }, g->last,
+				    g->entries_read);
+	}
+}
+
 const struct object_type stream_object = {
 	OBJECT_METHODS(record, record_removal, apply, dump, merge, stream_digest, convert,
 		       outlives_removal),
@@ -722,4 +797,7 @@ const struct object_type stream_object = {
 	.drop_derived = record_removal,
 	.record_local = record_local,
 	.drop_local = drop_local,
+	.name_event = name_event,
+	.may_differ = may_differ,
+	.restate = restate,
 };

@@ -113,7 +113,7 @@ void mut_stream_trim(struct stream_edit *ed, uint64_t count)
 		return;
 	renew(ed);
 	const struct stream_id first =
-		replicated_is_recording(ed->sh) ? stream_first_id(ed->stream) : STREAM_ID_MIN;
+		replicated_records_merges(ed->sh) ? stream_first_id(ed->stream) : STREAM_ID_MIN;
 	stream_drop_oldest(ed->sh, ed->stream, count);
 	if (is_wanted(ed)) {
 		struct effect effect = effect_of(ed, EFFECT_STREAM_TRIM);
@@ -191,7 +191,7 @@ static struct stream_group *set_group(struct stream_edit *ed, struct stream_name
 		effect.id = last;
 		effect.offset = (uint64_t)entries_read + 1;
 		effect.context = old;
-		if (by_reading && replicated_is_recording(ed->sh))
+		if (by_reading && replicated_records_merges(ed->sh))
 			effect.count = GROUP_SET_BY_READING;
 		mut_emit(ed->sh, &effect);
 	}
@@ -244,7 +244,7 @@ void mut_consumer_remove(struct stream_edit *ed, struct stream_group *g, struct 
 {
 	renew(ed);
 	/* Peers are told which pending entries go. */
-	while (replicated_is_recording(ed->sh) && replicated_uses_version_3(ed->sh) &&
+	while (replicated_records_merges(ed->sh) && replicated_uses_version_3(ed->sh) &&
 	       c->pending.count > 0) {
 		const struct stream_item *item =
 			otree_item(&stream_item_type, otree_last(&c->pending));

@@ -179,7 +179,7 @@ static struct entry *run_op(struct exec *x, const struct key *k, struct entry *e
 		resp_write_nil(x->reply, x->resp);
 	} else {
 		bool is_inside = op->first + op->width <= len * BYTE_BITS;
-		if (value != old || (!is_inside && replicated_is_recording(x->sh)))
+		if (value != old || (!is_inside && replicated_records_merges(x->sh)))
 			e = write_field(x, k, e, op, value);
 		else if (is_inside)
 			e = mut_unchanged_bits(x->sh, x->db, k, e, op->first, op->width);

@@ -562,6 +562,45 @@ static const char *const events[EVENT__COUNT] = {
 	[EVENT_PERSIST] = "persist",
 };
 
+/* ---- plain partitions ---- */
+
+static struct slice bytes_of(const struct entry *e, char digits[NUM_I64_MAX])
+{
+	struct slice value = { 0 };
+	if (e != NULL && entry_type(e) == TYPE_STRING)
+		value.ptr = entry_string(e, digits, &value.len);
+	return value;
+}
+
+static void name_event(struct object *o, const struct effect *e, unsigned use)
+{
+	char digits[NUM_I64_MAX];
+	change_set_event(o, change_event_of(e));
+	if (use == STRING_HLL && (e->kind == EFFECT_STRING_SET || e->kind == EFFECT_STRING_PATCH))
+		o->event = "pfadd";
+	else if (e->kind == EFFECT_STRING_PATCH && use == STRING_BITMAP)
+		o->event = "setbit";
+	else if (e->kind == EFFECT_STRING_PATCH)
+		o->event = e->offset == bytes_of(object_data(o), digits).len ? "append" : "setrange";
+}
+
+/* Each node encodes the registers of a HyperLogLog in its own way. */
+static bool may_differ(const struct entry *e)
+{
+	char digits[NUM_I64_MAX];
+	return hyperloglog_use_of(bytes_of(e, digits)) == STRING_HLL;
+}
+
+static void restate(struct object *o)
+{
+	char digits[NUM_I64_MAX];
+	struct entry *e = object_data(o);
+	struct buf *copy = replica_buffer(o->r);
+	const struct slice value = bytes_of(e, digits);
+	buf_append(copy, value.ptr, value.len);
+	(void)mut_string_set(o->sh, o->db, o->key, e, copy->data, copy->len, entry_expire(e));
+}
+
 const struct object_type string_object = {
 	OBJECT_METHODS(record, record_removal, apply, dump, merge, string_digest, convert,
 		       outlives_removal),
@@ -570,5 +609,8 @@ const struct object_type string_object = {
 	.dump_history = dump_history,
 	.sweep = string_sweep,
 	.drop_derived = drop_derived,
+	.name_event = name_event,
+	.may_differ = may_differ,
+	.restate = restate,
 	.events = events,
 };

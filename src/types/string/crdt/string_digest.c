@@ -43,6 +43,9 @@ static void skip_if_unordered(const struct object *o, const struct cell *c)
 /* The parts are the items of the cell, then the data. A sole value is the data. */
 bool string_digest(struct object *o, struct digest *d)
 {
+	const struct place data = { o->data_db, *o->key };
+	if (d->is_plain)
+		return digest_block(o, d, 0, string_read(o, &data));
 	const struct string_cell s = string_load(o);
 	if (d->cursor.part == 0 && d->cursor.at == 0)
 		skip_if_unordered(o, &s.cell);
@@ -53,7 +56,6 @@ bool string_digest(struct object *o, struct digest *d)
 		if (item->kind == ITEM_VALUE && !digest_block(o, d, item->dot, item->value))
 			return false;
 	}
-	const struct place data = { o->data_db, *o->key };
 	if (!digest_block(o, d, 0, string_read(o, &data)))
 		return false;
 	digest_add(d, o, digest_items(0, &s.cell));
