@@ -44,8 +44,6 @@ static enum refusal check(struct replica *r, const struct request *q, const stru
 	struct vector joined;
 	if (c == NULL)
 		return REFUSAL_GAP;
-	if (c->is_base)
-		return q->pressure != REFUSAL_MEMORY ? q->pressure : REFUSAL_NONE;
 	const int64_t growth = compare_growth(r, c);
 	if (q->pressure != REFUSAL_NONE && (q->pressure != REFUSAL_MEMORY || growth >= 0))
 		return q->pressure;

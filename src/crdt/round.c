@@ -50,7 +50,7 @@ void round_start(struct replica *r, bool is_new_epoch)
 	/* A round of another mode could close the gate for good. */
 	if (r->config.host == NULL || (page->round.is_in_use && !r->config.has_gate))
 		store(&page->round.applied, load(&page->round.staged));
-	if (!r->config.has_gate)
+	if (page->round.is_in_use && !r->config.has_gate)
 		gate_set(page, GATE_ROUND, false);
 	if ((is_new_epoch || !page->round.is_in_use) && !r->config.is_strong &&
 	    !FAULT_BREAKS("causal.recovery"))
@@ -191,7 +191,7 @@ void round_stage(struct replica *r, struct wire *in, enum refusal pressure, stru
 	store(&words->is_alone, flags >> 1);
 	words->cut = cut;
 	words->leads = leads;
-	if (!r->config.has_gate && !FAULT_BREAKS("whole.log"))
+	if (!r->config.has_gate && !FAULT_BREAKS("prefix.log"))
 		words->loggable = number;
 	r->is_cut_due = true;
 	store(&words->staged, number);
@@ -261,7 +261,7 @@ static uint64_t find_participants(const struct replica *r)
 }
 
 /* Eventual mode: merges the items in one transaction, and sets the partitions that this has dealt
- * with. A refusal makes the node torn, and holds up only its own partition. */
+ * with. If it fails where other shards may not, it closes the gate until the next round. */
 static void apply_parts(struct replica *r, bool is_done[BH_PARTITIONS], struct buf *out,
 			void (*progress)(void *context))
 {
@@ -275,7 +275,8 @@ static void apply_parts(struct replica *r, bool is_done[BH_PARTITIONS], struct b
 	(void)round_check(r, &round.key);
 	const enum refusal refusal = cut_apply(r, &round);
 	for (unsigned p = r->first; p < r->end; p++)
-		is_done[p] = refusal == REFUSAL_NONE || p == round.partition;
+		is_done[p] = true;
+	page->round.closes = refusal != REFUSAL_NONE && round.shards != 0;
 	if (r->is_cut_due)
 		serve_put_refusal(r, round.type, round.partition, refusal, out);
 }

@@ -154,6 +154,25 @@ static void serve_state_put(struct replica *r, struct wire *in, enum refusal pre
 	serve_put_refusal(r, WORKER_STATE_PUT, state.ptr[0], refusal, out);
 }
 
+static void serve_load_drop(struct replica *r, struct wire *in, struct buf *out)
+{
+	struct vector goal, replaced;
+	const unsigned partition = wire_u8(in);
+	if (wire_vector(in, &goal) && wire_vector(in, &replaced) &&
+	    wire_require(in, replica_owns(r, partition)))
+		serve_put_refusal(r, WORKER_LOAD_DROP, partition,
+				  replacement_drop(r, partition, &goal, &replaced), out);
+}
+
+static void serve_load_piece(struct replica *r, struct wire *in, enum refusal pressure,
+			     struct buf *out)
+{
+	struct piece piece;
+	if (piece_decode(in, &piece) && wire_require(in, replica_owns(r, piece.partition)))
+		serve_put_refusal(r, WORKER_LOAD_PIECE, piece.partition,
+				  receiver_load(r, &piece, pressure), out);
+}
+
 /* Returns false if the message is not about a state sync. */
 static bool serve_copy(struct replica *r, unsigned type, struct wire *in, enum refusal pressure,
 		       struct buf *out)
@@ -168,6 +187,10 @@ static bool serve_copy(struct replica *r, unsigned type, struct wire *in, enum r
 		receiver_serve_source(r, in);
 	else if (type == WORKER_VACATE)
 		replacement_serve_vacate(r, in);
+	else if (type == WORKER_LOAD_DROP)
+		serve_load_drop(r, in, out);
+	else if (type == WORKER_LOAD_PIECE)
+		serve_load_piece(r, in, pressure, out);
 	else if (type == WORKER_COPY_ASK || type == WORKER_COPY_PUT || type == WORKER_COPY_STEP)
 		receiver_serve(r, type, in, pressure, out);
 	else if (type == WORKER_DIFF_QUERY)

@@ -38,6 +38,7 @@
 #include "sync/diverged/divergence.h"
 #include "sync/libraries.h"
 #include "sync/management.h"
+#include "sync/prefix/integrity.h"
 #include "sync/spool.h"
 #include "transport/channel.h"
 #include "transport/connection.h"
@@ -267,7 +268,10 @@ static bool is_outdated(const struct mesh *m, const struct peer_link *l, unsigne
 static bool has_partition(const struct mesh *m, unsigned p)
 {
 	const struct ownership *own = &m->ownership;
+	const struct partset unsound = integrity_unsound(m);
 	unsigned sources = 0;
+	if (partset_has(&unsound, p))
+		return false;
 	if (partset_has(&m->members.table.lost, p) && !m->partition[p].channel->is_ready)
 		return false; /* its vector is that of the damaged files */
 	if (own->is_enabled && ownership_is_owner(m, p) && !ownership_was_complete(m, p))
@@ -323,10 +327,12 @@ static bool is_moving(const struct mesh *m, unsigned p)
 {
 	const struct mesh_partition *part = &m->partition[p];
 	bool is_merging = part->channel->is_polling && !stored_includes(&part->applied, &part->fed);
+	const bool is_loading = m->loading.stage != LOAD_IDLE && m->loading.refusal == REFUSAL_NONE;
 	const bool is_saving =
 		divergence_has(&m->divergence, p) && m->divergence.save.stage != SAVE_IDLE;
 	return !partset_has(&m->paused, p) &&
-	       (partset_has(&m->repairing, p) || is_saving || is_merging || spool_is_merging(m, p));
+	       (partset_has(&m->repairing, p) || is_saving || is_merging || is_loading ||
+		spool_is_merging(m, p));
 }
 
 static void note_progress(struct mesh *m)

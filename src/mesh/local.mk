@@ -74,7 +74,7 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/sync/causal/pending.c \
 	src/mesh/sync/causal/replace.c \
 	src/mesh/sync/causal/room.c \
-	src/mesh/sync/causal/rounds.c \
+	src/mesh/sync/causal/causal.c \
 	src/mesh/sync/copy.c \
 	src/mesh/sync/culprits.c \
 	src/mesh/sync/definition_acks.c \
@@ -83,10 +83,18 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/sync/diverged/flushes.c \
 	src/mesh/sync/diverged/save.c \
 	src/mesh/sync/diverged/terms.c \
+	src/mesh/sync/held.c \
 	src/mesh/sync/inbox.c \
 	src/mesh/sync/libraries.c \
 	src/mesh/sync/management.c \
 	src/mesh/sync/messages.c \
+	src/mesh/sync/prefix/intake.c \
+	src/mesh/sync/prefix/integrity.c \
+	src/mesh/sync/prefix/live_cuts.c \
+	src/mesh/sync/prefix/load.c \
+	src/mesh/sync/prefix/peer_cuts.c \
+	src/mesh/sync/prefix/redo.c \
+	src/mesh/sync/prefix/segment.c \
 	src/mesh/sync/push.c \
 	src/mesh/sync/read_barrier.c \
 	src/mesh/sync/records.c \
@@ -95,16 +103,10 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/sync/rollback/restore.c \
 	src/mesh/sync/rollback/rollback.c \
 	src/mesh/sync/rollback/save.c \
+	src/mesh/sync/rounds.c \
 	src/mesh/sync/spool.c \
 	src/mesh/sync/subscribers.c \
 	src/mesh/sync/transfer.c \
-	src/mesh/sync/whole/base.c \
-	src/mesh/sync/whole/group.c \
-	src/mesh/sync/whole/live_cuts.c \
-	src/mesh/sync/whole/loose.c \
-	src/mesh/sync/whole/parts.c \
-	src/mesh/sync/whole/revertible.c \
-	src/mesh/sync/whole/undo.c \
 	src/mesh/transport/channel.c \
 	src/mesh/transport/connection.c \
 	src/mesh/transport/durable.c \

@@ -15,10 +15,10 @@
 #include "membership/addresses.h"
 #include "membership/cluster_id.h"
 #include "membership/members.h"
-#include "membership/version.h"
 #include "membership/origins.h"
 #include "membership/reach.h"
 #include "membership/unawaited.h"
+#include "membership/version.h"
 #include "membership/vetting.h"
 #include "offsets.h"
 #include "peer_input.h"
@@ -35,7 +35,7 @@
 #include "state/mesh.h"
 #include "sync/accesses.h"
 #include "sync/ack.h"
-#include "sync/causal/rounds.h"
+#include "sync/causal/causal.h"
 #include "sync/copy.h"
 #include "sync/culprits.h"
 #include "sync/definition_acks.h"
@@ -43,9 +43,12 @@
 #include "sync/diverged/divergence.h"
 #include "sync/diverged/save.h"
 #include "sync/diverged/terms.h"
+#include "sync/held.h"
 #include "sync/inbox.h"
 #include "sync/libraries.h"
 #include "sync/messages.h"
+#include "sync/prefix/intake.h"
+#include "sync/prefix/live_cuts.h"
 #include "sync/push.h"
 #include "sync/read_barrier.h"
 #include "sync/repair.h"
@@ -53,11 +56,6 @@
 #include "sync/spool.h"
 #include "sync/subscribers.h"
 #include "sync/transfer.h"
-#include "sync/whole/group.h"
-#include "sync/whole/live_cuts.h"
-#include "sync/whole/loose.h"
-#include "sync/whole/parts.h"
-#include "sync/whole/undo.h"
 #include "transport/connection.h"
 #include "transport/durable.h"
 #include "transport/flow.h"
@@ -100,7 +98,7 @@ struct mesh *mesh_create(const struct mesh_config *config, const struct mesh_opt
 	mesh_configure(m, options);
 	causal_create(m, config);
 	members_open(m, config->membership);
-	loose_open(m);
+	intake_open(m);
 	vetting_init(m);
 	unawaited_init(m);
 	consensus_open(m, config);
@@ -119,7 +117,8 @@ void mesh_destroy(struct mesh *m)
 		buf_free(&m->channel[i].chunk);
 	}
 	causal_destroy(m);
-	group_free(m);
+	held_free(&m->held);
+	intake_free(m);
 	live_cuts_free(&m->live_cuts);
 	consensus_close(m);
 	primary_close(m);
@@ -132,12 +131,10 @@ void mesh_destroy(struct mesh *m)
 		stored_free(&m->release[p].vector);
 		stored_free(&m->partition[p].repair.goal);
 		stored_free(&m->partition[p].repair.refused);
-		buf_free(&m->partition[p].repair.reference);
 	}
 	audit_free(m);
 	save_end(&m->divergence.save);
 	spool_free(&m->spool);
-	undo_free(&m->undo);
 	definitions_free(m);
 	buf_free(&m->admin_inbox);
 	subscribers_close(m);
@@ -192,11 +189,11 @@ static bool scan_to_cut(struct mesh *m, uint64_t *records)
 {
 	struct wal_live_cut cut;
 	bool has_grown = false;
-	if (parts_apply(m))
+	if (prefix_applies(m))
 		live_cuts_take(m->channel, m->self.shards, m->crashes.abandoned_shards, &cut);
 	for (unsigned i = 0; i < m->self.shards; i++)
 		has_grown |= shard_view_scan(m, &m->channel[i], records);
-	if (!parts_apply(m))
+	if (!prefix_applies(m))
 		return has_grown;
 	has_grown |= live_cuts_advance(&m->live_cuts, m->channel, m->self.shards, &cut);
 	for (unsigned i = 0; i < m->self.shards && m->links > 0; i++) {
@@ -214,7 +211,7 @@ static bool scan_backlogs(struct mesh *m)
 	enum { US_PER_RECORD = 32, BATCH_MAX_US = 8 * BATCH_US, LARGE_BATCH_RECORDS = 128 };
 	uint64_t records = 0;
 	bool has_grown = false;
-	if ((m->links > 0 || m->consensus != NULL || parts_apply(m)) &&
+	if ((m->links > 0 || m->consensus != NULL || prefix_applies(m)) &&
 	    m->now.mono_us >= m->batch_us) {
 		has_grown = scan_to_cut(m, &records);
 		uint64_t pause_us = min_u64(records * US_PER_RECORD, BATCH_MAX_US);
@@ -350,9 +347,8 @@ uint64_t mesh_step(struct mesh *m, struct mesh_time now)
 	accesses_step(m, is_tick);
 	crash_step(m);
 	culprits_step(m);
-	group_step(m);
-	if (undo_step(m, is_tick))
-		catch_up_after_loss(m, m->undo.shard, "has rolled back");
+	intake_step(m, is_tick);
+	shard_view_follow_load(m);
 	consensus_step(m, is_tick);
 	primary_step(m, is_tick);
 	if (is_tick && divergence_tick(m))

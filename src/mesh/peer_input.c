@@ -35,13 +35,13 @@
 #include "sync/inbox.h"
 #include "sync/management.h"
 #include "sync/messages.h"
+#include "sync/prefix/peer_cuts.h"
 #include "sync/push.h"
 #include "sync/read_barrier.h"
 #include "sync/repair.h"
 #include "sync/report.h"
 #include "sync/subscribers.h"
 #include "sync/transfer.h"
-#include "sync/whole/parts.h"
 #include "transport/connection.h"
 #include "transport/durable.h"
 #include "transport/flow.h"
@@ -139,11 +139,11 @@ static void on_placement_message(struct mesh *m, struct peer_link *l, unsigned t
 static void on_parts_message(struct mesh *m, struct peer_link *l, unsigned type, struct wire *in)
 {
 	switch (type) {
-	case PEER_PARTS_ASK:
-		parts_on_ask(m, l, in);
+	case PEER_CUT_GET:
+		peer_cuts_on_request(m, &l->cut, in);
 		break;
-	case PEER_PARTS:
-		parts_on_answer(m, l, in);
+	case PEER_CUT_VECTORS:
+		peer_cuts_on_answer(l, in);
 		break;
 	default:
 		on_placement_message(m, l, type, in);

@@ -16,13 +16,11 @@
 #include "sync/causal/cuts.h"
 #include "sync/definitions.h"
 #include "sync/inbox.h"
+#include "sync/prefix/intake.h"
 #include "sync/push.h"
 #include "sync/read_barrier.h"
 #include "sync/repair.h"
-#include "sync/spool.h"
 #include "sync/subscribers.h"
-#include "sync/whole/group.h"
-#include "sync/whole/parts.h"
 #include "transport/flow.h"
 #include "transport/lanes.h"
 #include "util/containers.h"
@@ -42,7 +40,7 @@ void link_create(struct mesh *m, struct mesh_stream *s, struct peer *peer)
 	l->ack.changed = l->report.changed;
 	flow_open(m, l);
 	push_open(m, l);
-	parts_note_disorder(l);
+	l->cut.must_ask = true;
 	causal_open_link(m, l);
 	consensus_open_link(l);
 	vetting_open(m, l);
@@ -60,8 +58,7 @@ void link_destroy(struct mesh *m, struct peer_link *l)
 	reach_note_unlink(m, l);
 	quorum_note_unlink(m, l);
 	inbox_close(m, l);
-	group_close_link(m, l);
-	spool_close_link(m, l);
+	intake_close_link(m, l);
 	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
 		if (m->partition[p].repair.source == l)
 			repair_cancel(m, p);

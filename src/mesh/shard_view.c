@@ -21,14 +21,17 @@
 #include "primary/primary.h"
 #include "sync/accesses.h"
 #include "sync/ack.h"
+#include "sync/causal/causal.h"
 #include "sync/causal/library_set.h"
 #include "sync/causal/replace.h"
-#include "sync/causal/rounds.h"
 #include "sync/copy.h"
 #include "sync/diverged/divergence.h"
-#include "sync/inbox.h"
 #include "sync/diverged/terms.h"
+#include "sync/inbox.h"
 #include "sync/libraries.h"
+#include "sync/prefix/intake.h"
+#include "sync/prefix/live_cuts.h"
+#include "sync/prefix/load.h"
 #include "sync/push.h"
 #include "sync/repair.h"
 #include "sync/report.h"
@@ -36,15 +39,16 @@
 #include "sync/spool.h"
 #include "sync/subscribers.h"
 #include "sync/transfer.h"
-#include "sync/whole/group.h"
-#include "sync/whole/live_cuts.h"
-#include "sync/whole/parts.h"
-#include "sync/whole/undo.h"
 #include "transport/channel.h"
 #include "util/containers.h"
 #include "util/events.h"
 
 enum { POLL_US = 2000 }; /* between polls, unless a client waits for the answer */
+
+static void abandon_round(struct mesh *m)
+{
+	(m->causal != NULL ? causal_abandon_round : intake_abandon_round)(m);
+}
 
 void shard_view_detach(struct mesh *m, struct worker_channel *channel)
 {
@@ -65,10 +69,9 @@ void shard_view_detach(struct mesh *m, struct worker_channel *channel)
 	channel->copy_unanswered = 0;
 	PARTSET_RANGE (p, &m->repairing, channel->first, channel->end)
 		repair_cancel(m, p);
-	causal_abandon_round(m);
-	group_close_channel(m);
+	abandon_round(m);
+	load_close_channel(&m->loading);
 	rollback_close_channel(m, channel);
-	undo_close_channel(m, channel);
 	spool_close_channel(m, channel);
 	libraries_close_channel(m, channel);
 	subscribers_close_channel(m, channel);
@@ -116,7 +119,8 @@ void shard_view_flush(struct mesh *m, struct worker_channel *channel)
 		channel->is_sleeping = true;
 	}
 	channel->wants_poll |= channel->has_unpolled_deltas && ack_is_urgent(m);
-	if (!channel->wants_poll || channel->is_polling)
+	/* Until the scan has ended, the worker's vectors may not be those to go by. */
+	if (!channel->wants_poll || channel->is_polling || m->loading.stage == LOAD_SCANNING)
 		return;
 	const bool is_awaited = channel->has_unpolled_deltas && ack_is_awaited(m);
 	if (!is_awaited && elapsed_us(m, channel->polled_us) < POLL_US) {
@@ -128,7 +132,7 @@ void shard_view_flush(struct mesh *m, struct worker_channel *channel)
 	channel->is_polling = true;
 	channel->polled_us = m->now.mono_us;
 	channel->polled_membership_hash =
-		causal_has_leftovers(m) || group_has_leftovers(m) || spool_has_writes(m)
+		causal_has_leftovers(m) || m->intake.has_orphans || spool_has_writes(m)
 			? 0
 			: members_hash(m);
 }
@@ -153,7 +157,7 @@ static bool scan_chunk(struct mesh *m, struct worker_channel *channel, uint64_t 
 	if (!channel_read_backlog(channel, channel->scanned, CHUNK_BYTES, &record, &rest))
 		return false;
 	do {
-		if (parts_apply(m))
+		if (prefix_applies(m))
 			live_cuts_note_record(&m->live_cuts.sections[channel->shard],
 					      channel->scanned, &record);
 		if (record.kind == BACKLOG_OMITTED)
@@ -166,7 +170,6 @@ static bool scan_chunk(struct mesh *m, struct worker_channel *channel, uint64_t 
 				return false;
 			stored_add(&m->partition[p].fed, &span);
 			note_own_stamp(m, p, span.last);
-			parts_note_delta(m, p, &span);
 		}
 		channel->scanned += record.bytes;
 		*count += record.kind != BACKLOG_MERGED && record.kind != BACKLOG_SECTION;
@@ -192,17 +195,6 @@ bool shard_view_scan(struct mesh *m, struct worker_channel *channel, uint64_t *c
 	return channel->committed != before;
 }
 
-/* The worker has reported the vectors as of that position, but not which writes are parts. */
-static void skip_scan(struct mesh *m, struct worker_channel *channel, uint64_t position)
-{
-	bool is_scanning = parts_apply(m);
-	for (uint64_t count = 0; is_scanning && channel->scanned < position;)
-		is_scanning = channel->is_ready && scan_chunk(m, channel, &count);
-	if (channel->scanned < position || !channel->is_ready)
-		parts_assume(m, channel->first, channel->end);
-	channel->scanned = max_u64(channel->scanned, position);
-}
-
 static void note_vector(struct mesh *m, unsigned p, const struct vector *v)
 {
 	const struct vector *before = stored_get(&m->partition[p].applied);
@@ -213,7 +205,7 @@ static void note_vector(struct mesh *m, unsigned p, const struct vector *v)
 	causal_note_vector(m, p);
 	if (v->count == 0 && m->consensus == NULL)
 		return;
-	if (!replace_is_unfinished(m, p))
+	if (!replace_is_unfinished(m, p) && !partset_has(&m->redo.segment.replaced.used, p))
 		stored_join(&m->partition[p].fed, v);
 	for (uint64_t i = 0; i < v->count; i++) {
 		const unsigned node_id = span_node(&v->span[i]);
@@ -228,6 +220,20 @@ static void note_vector(struct mesh *m, unsigned p, const struct vector *v)
 		if (may_have_shrunk && terms_apply(m))
 			report_note_shrunk(m, m->link[i], p);
 	}
+}
+
+void shard_view_follow_load(struct mesh *m)
+{
+	struct loading *load = &m->loading;
+	PARTSET_EACH (p, &load->changed) {
+		if (m->partition[p].channel->has_reported)
+			note_vector(m, p, load_vector(load, p));
+	}
+	if (load->has_failed && !partset_is_empty(&load->changed))
+		catch_up_after_loss(m, m->partition[partset_next(&load->changed, 0)].channel->shard,
+				    "could not load the primary's writes");
+	load->changed = (struct partset){ 0 };
+	load->has_failed = false;
 }
 
 /* Strong mode keeps its links when a worker has lost writes. The primary's reports list only
@@ -251,18 +257,19 @@ static void on_vectors(struct mesh *m, struct worker_channel *channel, struct wi
 	bool is_reloaded =
 		!channel->is_ready && channel->has_reported && arena_epoch != channel->arena_epoch;
 	while (in->left > 0) {
-		struct vector v;
+		struct vector reported;
 		unsigned p = read_partition(channel, in);
-		if (!wire_vector(in, &v))
+		if (!wire_vector(in, &reported))
 			break;
+		const struct vector *v = load_filter_vector(&m->loading, p, &reported);
 		if (!channel->is_ready) {
-			is_behind |= !vector_includes(&v, stored_get(&m->partition[p].applied)) &&
+			is_behind |= !vector_includes(v, stored_get(&m->partition[p].applied)) &&
 				     !replace_is_unfinished(m, p);
 			stored_free(&m->partition[p].fed);
 			m->partition[p].own_last = 0;
 			partset_remove(&m->written, p);
 		}
-		note_vector(m, p, &v);
+		note_vector(m, p, v);
 		partset_add(&m->releasable, p);
 	}
 	if (m->consensus != NULL) {
@@ -285,7 +292,7 @@ static void on_vectors(struct mesh *m, struct worker_channel *channel, struct wi
 		channel->scanned = 0;
 		ownership_on_channel_ready(m, channel);
 	}
-	skip_scan(m, channel, position);
+	channel->scanned = max_u64(channel->scanned, position);
 	channel->clock_ms = clock_ms;
 	channel->membership = membership;
 	channel->membership_hash = channel->polled_membership_hash;
@@ -312,14 +319,14 @@ static void on_cut(struct mesh *m, struct worker_channel *channel, struct wire *
 		unsigned p = read_partition(channel, in);
 		if (!wire_vector(in, &v))
 			break;
-		note_vector(m, p, &v);
+		note_vector(m, p, load_filter_vector(&m->loading, p, &v));
 		partset_add(&m->releasable, p);
 	}
 	if (in->is_bad)
 		return;
-	skip_scan(m, channel, position);
+	channel->scanned = max_u64(channel->scanned, position);
 	if (m->causal == NULL) {
-		group_on_shard_cut(m, channel, number);
+		intake_on_answer(m, channel->shard, number);
 		return;
 	}
 	channel->committed_done = load_acquire(&channel->page->replica.committed_done);
@@ -345,8 +352,9 @@ static void on_refused(struct mesh *m, struct worker_channel *channel, struct wi
 		forms_note_refusal(m, p, refusal);
 		return;
 	}
+	if (load_note_refusal(&m->loading, p, refusal))
+		return;
 	causal_note_refusal(m);
-	group_note_refusal(m, p);
 	/* A gap is the echo of an earlier refusal: these deltas were already on their way. */
 	if (refusal == REFUSAL_GAP)
 		repair_cancel(m, p);
@@ -357,15 +365,14 @@ static void on_refused(struct mesh *m, struct worker_channel *channel, struct wi
 			     request == WORKER_STATE_PUT);
 	if (!replace_is_due(m, p) && !FAULT_BREAKS("mesh.retry"))
 		stored_set(&m->partition[p].fed, &v);
+	if (m->causal == NULL)
+		intake_note_refusal(m, p);
 }
 
 static void on_sync_message(struct mesh *m, struct worker_channel *channel, unsigned type,
 			    struct wire *in)
 {
 	if ((type == WORKER_PIECE || type == WORKER_COPY_STATUS) && rollback_on_answer(m, type, in))
-		return;
-	if ((type == WORKER_PIECE || type == WORKER_DIFF_STATUS) &&
-	    undo_on_answer(m, channel, type, in))
 		return;
 	const bool is_dump =
 		type == WORKER_STATE || type == WORKER_PIECE || type == WORKER_DIFF_ANSWER;
@@ -401,7 +408,8 @@ static bool on_message(struct mesh *m, struct worker_channel *channel, struct sl
 		on_cut(m, channel, &in);
 		break;
 	case WORKER_ROUND_DECLINED:
-		(m->causal != NULL ? causal_on_declined : group_on_declined)(m, &in);
+		if (wire_u64(&in) == m->round.number)
+			abandon_round(m);
 		break;
 	case WORKER_DROPPED:
 		release_on_dropped(m, channel, &in);

@@ -12,5 +12,7 @@ bool shard_view_scan(struct mesh *m, struct worker_channel *channel, uint64_t *c
 void shard_view_flush(struct mesh *m, struct worker_channel *channel);
 /* Returns true if all backlogs have been scanned, and every worker will report its next write. */
 bool shard_view_is_quiet(const struct mesh *m);
+/* Notes the vectors that the beginning or the failure of a load has changed. */
+void shard_view_follow_load(struct mesh *m);
 
 #endif

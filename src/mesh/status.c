@@ -139,14 +139,14 @@ static void describe_pause(const struct mesh *m, struct mesh_status *ret)
 {
 	const unsigned first = partset_next(&m->paused, 0);
 	struct partset paused = m->paused;
-	if (m->undo.lacks_disk)
-		partset_join(&paused, &m->undo.wanted);
+	if (m->loading.refusal != REFUSAL_NONE)
+		partset_join(&paused, &m->loading.missing);
 	ret->paused_partitions = partset_count(&paused);
 	if (ret->paused_partitions > 0)
 		printable_copy_string(ret->pause_cause, sizeof(ret->pause_cause),
 				      refusal_text(first < BH_PARTITIONS
 							   ? m->partition[first].repair.refusal
-							   : REFUSAL_DISK));
+							   : m->loading.refusal));
 }
 
 void mesh_status(const struct mesh *m, struct mesh_status *ret)

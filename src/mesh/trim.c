@@ -18,8 +18,7 @@ void mesh_trim(struct mesh *m)
 		scratch_shrink(&channel->copy_requests.buf, CHUNK_BYTES);
 		if (channel->stream != NULL)
 			trim_stream(channel->stream);
-		if (m->causal != NULL)
-			scratch_shrink(&m->causal->pending.items[i], CHUNK_BYTES);
+		scratch_shrink(&m->held.items[i], CHUNK_BYTES);
 	}
 	for (unsigned i = 0; i < m->links; i++) {
 		struct peer_link *l = m->link[i];

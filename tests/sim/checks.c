@@ -212,21 +212,6 @@ void check_catch_up(struct node *n)
 			    "node %u caught up without write %u", n->id, i);
 }
 
-void check_rollback(struct node *n)
-{
-	for (unsigned i = 0; i < sim.writes; i++) {
-		struct write *write = &sim.write[i];
-		bool survives = false;
-		sim_require(!(write->acked >> n->index & 1) || n->lost_us >= write->at_us ||
-				    node_has(n, i),
-			    "an acknowledged write is undone");
-		EACH_NODE (other)
-			survives |= node_has(other, i);
-		write->all_lost |= write->origin_lost && !survives;
-	}
-	n->lost_us = sim.now_us;
-}
-
 void check_note_saved(struct node *n, struct slice request)
 {
 	static struct vector history;

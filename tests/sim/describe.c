@@ -35,15 +35,16 @@ static void print_partition(const struct mesh *m, const struct peer_link *l, uns
 
 void mesh_describe(const struct mesh *m)
 {
-	fprintf(stderr, "  writes %u partitions; group %u with %" PRIu64 " bytes, bypassed %d; undo %u; lacks parts in %u\n",
-		partset_count(&m->primary.writable), m->group.stage, m->group.bytes,
-		m->group.is_bypassed, m->undo.stage, partset_count(&m->parts.needed.open));
+	fprintf(stderr,
+		"  writes %u partitions; data %u, round %u, held %" PRIu64 ", redo %d, load %u\n",
+		partset_count(&m->primary.writable), m->integrity.state, m->round.stage,
+		m->held.bytes, m->redo.is_open, m->loading.stage);
 	for (unsigned i = 0; i < m->links; i++) {
 		const struct peer_link *l = m->link[i];
 		unsigned shown = 0;
-		fprintf(stderr, "  behind node %u in %u partitions; asking %d, may undo %d, unsent %zu\n",
-			l->peer->node_id, partset_count(&l->report.behind), l->parts.is_asking,
-			l->parts.may_undo, (size_t)l->push.unsent.len);
+		fprintf(stderr, "  behind node %u in %u partitions; asking %d, torn %d, open %u\n",
+			l->peer->node_id, partset_count(&l->report.behind), l->cut.is_asking,
+			l->cut.is_torn, partset_count(&l->cut.open));
 		PARTSET_EACH (p, &l->report.behind) {
 			if (shown++ < PARTITIONS_SHOWN)
 				print_partition(m, l, p);

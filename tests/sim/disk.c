@@ -30,7 +30,7 @@ static void append(struct shard *sh)
 	struct buf *wal = &w->disk.wal;
 	if (sh->journal.frame.len == 0)
 		return;
-	if (sh->journal.shards != 0)
+	if (sh->journal.shards != 0 || (primary_keeps_prefixes() && !w->is_loading))
 		lower(&w->disk.cross_shard_lsn, log->end);
 	wal->len = log->end - w->disk.first_lsn; /* drops a frame that was rolled back */
 	size_t begin = wire_begin_section(wal);
@@ -165,7 +165,8 @@ static void recover(struct worker *w)
 	attach_wal(w);
 }
 
-/* A torn frame is cut off, and so is every cross-shard transaction that is not durable. */
+/* A torn frame is cut off, and so is every cross-shard transaction that is not durable. With a sole
+ * primary the last fsync stands for the cut that recovery finds. */
 static void damage(struct worker *w, enum loss loss)
 {
 	struct disk *d = &w->disk;
@@ -268,6 +269,7 @@ void disk_reload(struct worker *w, enum loss loss, uint64_t for_us)
 	worker_kill(w, for_us);
 	damage(w, loss);
 	w->has_lost_writes |= w->disk.first_lsn + w->disk.wal.len < log_of(w)->end;
+	primaries.has_damaged_shard |= w->has_lost_writes;
 	sh->sink = NULL;
 	sh->journal.append = NULL;
 	sh->page->arena_epoch++;

@@ -79,10 +79,15 @@ void file_close(struct node *n)
 	works[n->index] = (struct work){ 0 };
 }
 
-void file_lose_undo(struct node *n)
+void file_lose_redo(struct node *n)
 {
-	struct file *f = &files[n->index][MESH_FILE_OF_UNDO];
+	struct file *f = &files[n->index][MESH_FILE_OF_REDO];
 	f->durable = f->bytes.len = 0;
+}
+
+size_t file_redo_bytes(const struct node *n)
+{
+	return files[n->index][MESH_FILE_OF_REDO].bytes.len;
 }
 
 struct buf *file_bytes(struct node *n)
@@ -92,5 +97,6 @@ struct buf *file_bytes(struct node *n)
 
 void file_limit_size(struct node *n, size_t bytes)
 {
-	files[n->index][MESH_FILE_OF_SYNC].bytes_max = bytes;
+	for (unsigned i = 0; i < MESH_FILES; i++)
+		files[n->index][i].bytes_max = bytes;
 }

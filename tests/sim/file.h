@@ -11,7 +11,8 @@ bool file_finish_job(struct node *n);
 /* After a step. */
 void file_start_job(struct node *n);
 /* While the node is down. */
-void file_lose_undo(struct node *n);
+void file_lose_redo(struct node *n);
+size_t file_redo_bytes(const struct node *n);
 /* Keeps half of what is not synced. */
 void file_power_off(struct node *n, enum loss loss);
 void file_close(struct node *n);

@@ -78,6 +78,7 @@ static const char *check_partitions(const struct mesh *m)
 		bool is_repairing = partset_has(&m->repairing, p);
 		/* A full vector leaves spans out. */
 		REQUIRE(part->applied.vector == NULL || m->consensus != NULL ||
+				partset_has(&m->redo.segment.replaced.used, p) ||
 				stored_includes(&part->fed, &part->applied) ||
 				stored_get(&part->fed)->count == VECTOR_SPANS_MAX,
 			"fed includes applied");
@@ -192,9 +193,9 @@ static const char *check_causal(const struct mesh *m)
 	const struct gate *gate = &c->gate;
 	uint64_t bytes = 0;
 	for (unsigned i = 0; i < m->self.shards; i++)
-		bytes += c->pending.items[i].len;
-	REQUIRE(bytes == c->pending.bytes, "pending bytes are the size of all items");
-	REQUIRE(c->round.stage != ROUND_RUNNING || c->round.unanswered != 0,
+		bytes += m->held.items[i].len;
+	REQUIRE(bytes == m->held.bytes, "pending bytes are the size of all items");
+	REQUIRE(m->round.stage != ROUND_RUNNING || m->round.unanswered != 0,
 		"a running round awaits a shard");
 	REQUIRE(gate->state != MESH_GATE_OPEN ||
 			(partset_is_empty(&gate->unverified.used) && !gate->is_all_unverified),

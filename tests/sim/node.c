@@ -143,7 +143,9 @@ static void serve(struct worker *w)
 		causal_note_request(w, message);
 		const enum refusal pressure = worker_begin_request(w, message.len);
 		sim.states_merged += message.ptr[0] == WORKER_STATE_PUT;
-		sim.pieces += message.ptr[0] == WORKER_COPY_PUT;
+		sim.pieces += message.ptr[0] == WORKER_COPY_PUT || message.ptr[0] == WORKER_LOAD_PIECE;
+		w->is_loading = message.ptr[0] == WORKER_LOAD_DROP || message.ptr[0] == WORKER_LOAD_PIECE ||
+				message.ptr[0] == WORKER_DELTAS;
 		sim.comparisons += message.ptr[0] == WORKER_DIFF_BEGIN;
 		sim.answers += message.ptr[0] == WORKER_DIFF_STEP;
 		sim.spool_steps += message.ptr[0] == WORKER_SPOOL;
@@ -156,6 +158,7 @@ static void serve(struct worker *w)
 		else
 			BH_ASSERT(replica_serve(w->replica, message, pressure, &w->answers));
 		worker_end_request(w);
+		w->is_loading = false;
 		left = in.left;
 	}
 	buf_consume(&w->input, w->input.len - left);
@@ -225,8 +228,6 @@ static void log_line(void *context, bool is_warning, const char *line)
 		buf_printf(&n->log, "%s\n", line);
 	causal_note_warning(line);
 	check_warning(n, line);
-	if (strcmp(line, "this node is whole again") == 0)
-		check_rollback(n);
 	sim_require(strstr(line, refusal_text(REFUSAL_MALFORMED)) == NULL, "%s", line);
 	sim_require(sim.has_diverged || strncmp(line, "audit", 5) != 0, "false alarm: %s", line);
 }

@@ -1,5 +1,7 @@
 #include "primary.h"
 
+#include "bulkhead/mesh/torn.h"
+#include "bulkhead/store/gate.h"
 #include "bulkhead/store/keyspace.h"
 #include "strong.h"
 
@@ -131,6 +133,42 @@ static bool lacks(struct node *n, unsigned tag, unsigned write)
 {
 	const struct write *w = &sim.write[write];
 	return w->tag == tag && !w->all_lost && !w->origin_lost && !node_has(n, write);
+}
+
+bool primary_keeps_prefixes(void)
+{
+	return primaries.is_checked && !primaries.is_cluster && !sim.is_causal && sim.factor == 0 &&
+	       !primaries.has_damaged_shard;
+}
+
+/* Readers wait for a round. A new gossip process closes what it has to before they are let in. */
+static struct partset find_open(const struct node *n)
+{
+	if (n->mesh == NULL || n->catch_up == MESH_SYNCING || n->serves_while_syncing)
+		return (struct partset){ 0 };
+	for (unsigned i = 0; i < n->shards; i++) {
+		const struct shardpage *page = n->worker[i].h.sh.page;
+		if (shardpage_is_in_round(page) || gate_has(page, GATE_ROUND))
+			return (struct partset){ 0 };
+	}
+	const struct partset closed = mesh_closed_partitions(n->mesh);
+	return partset_without(partset_all(), &closed);
+}
+
+bool primary_shows_hole(struct node *n)
+{
+	const struct partset open = find_open(n);
+	unsigned lacking = 0; /* a bit per origin */
+	for (unsigned i = 0; i < sim.writes; i++) {
+		const struct write *w = &sim.write[i];
+		if (!partset_has(&open, sim.tag[w->tag].partition))
+			continue;
+		if (!node_has(n, i))
+			lacking |= (unsigned)!(w->origin_lost || w->all_lost) << w->origin;
+		else if (lacking >> w->origin & 1)
+			return true;
+	}
+	return false;
 }
 
 static bool do_all_agree(const struct node *writer, unsigned p)

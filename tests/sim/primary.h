@@ -15,6 +15,7 @@ struct fence {
 /* Cleared by sim_init(). */
 struct primaries {
 	bool is_checked, is_cluster;
+	bool has_damaged_shard; /* one has lost writes that the others have kept */
 	bool may_idle;   /* the nodes report no clients */
 	unsigned quorum; /* failover-quorum */
 	enum mesh_writers writers[NODES_MAX];
@@ -42,6 +43,10 @@ void primary_move_fence(struct worker *w);
 bool primary_accepts(struct node *n, unsigned tag);
 /* Before each tracked write: no concurrent writes without a failover. */
 void primary_check_write(struct node *n, unsigned tag);
+/* Returns true if every copy has to be a prefix of the primary's history. */
+bool primary_keeps_prefixes(void);
+/* Returns true if the node's open partitions have a write without an earlier one of its origin. */
+bool primary_shows_hole(struct node *n);
 /* Returns the one node that accepts writes to the tag, or NULL. Fails if there are two. */
 struct node *primary_of(unsigned tag);
 

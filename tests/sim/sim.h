@@ -64,6 +64,7 @@ struct worker {
 	uint64_t bytes_per_s;    /* of requests that it handles; 0: no limit */
 	uint64_t short_until_us; /* of memory, though it still merges */
 	uint64_t stable_ms;
+	bool is_loading;                           /* it serves a request from the redo file */
 	bool has_lost_writes;                      /* its shard alone, since its last start */
 	unsigned received_checked, stable_checked; /* writes before these need no more checks */
 };
@@ -382,8 +383,6 @@ bool node_has(struct node *n, unsigned write);
 /* Called with each message before a worker handles it. */
 void check_request(struct worker *w, struct slice message);
 void check_acks(struct node *n);
-/* After a torn node has undone writes. It must have acknowledged none of them. */
-void check_rollback(struct node *n);
 /* After each step: a node that has caught up has what all others had when it began to. */
 void check_catch_up(struct node *n);
 void check_loss(struct node *n, enum loss loss);

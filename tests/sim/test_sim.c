@@ -206,7 +206,7 @@ static const struct planted {
 { "stream.keeps_concurrent_delivery", "would not continue exactly", 11 },
 { "libraries.removal", "the libraries differ", 4 },
 { "causal.bound", "without its cause", 8 },
-{ "causal.cut", "without its cause", 5 },
+{ "held.cut", "without its cause", 5 },
 { "causal.unverified", "without its cause", 10 },
 { "causal.gate", "without its cause", 12 },
 { "causal.recovery", "without its cause", 20 },

@@ -161,7 +161,7 @@ START_TEST(test_unmerged_retries_neither_end_the_pause_nor_fill_the_primary)
 		sim_run(100 * MS);
 		ck_assert_uint_lt(node_data_bytes(primary_of(0)), bytes + bytes / 10);
 		EACH_NODE (n)
-			ck_assert_uint_eq(node_status(n)->paused_partitions, n == former);
+			ck_assert_int_eq(node_status(n)->paused_partitions > 0, n == former);
 	}
 	finish();
 }
@@ -237,6 +237,8 @@ static struct node *lose_the_primary_beside_a_busy_node(enum setup setup)
 {
 	start(setup);
 	set_memory(800);
+	EACH_NODE (n)
+		file_limit_size(n, 0);
 	struct node *old = primary_of(0), *lagging = &sim.node[old->index == 0],
 		    *busy = &sim.node[old->index == 2 ? 1 : 2];
 	isolate(lagging);

@@ -7,7 +7,6 @@ import redis
 import cluster
 from harness import await_event
 from support.failover import call, connection, primary_of
-from support.health import condition_details
 from support.state_sync import states_received
 
 FAR = 4000000000000  # an expiry in ms
@@ -128,38 +127,3 @@ def read(node, *words):
         return call(node, *words)
     except redis.BusyLoadingError:
         return "LOADING"
-
-
-def is_torn(node):
-    return "half of a transaction" in node.cluster_status().get("primary", {}).get("obstacle", "")
-
-
-def send_one_part(mesh, primary, replica, near, far):
-    """Leaves the replica with priority 0, and with its second worker stopped."""
-    run(replica, ("CONFIG", "SET", "replica-priority", 0))
-    os.kill(replica.pid("worker", 1), signal.SIGSTOP)
-    mesh.partition([primary], [replica])  # a round would wait for that worker, and repair leaves it out
-    await_event("the link is down", lambda: "no_primary" in condition_details(replica), every=0.05)
-    run(primary, ("MSET", near, 1, far, 1))
-    mesh.heal()
-    await_event("the replica gives up waiting", lambda: read(replica, "GET", near) == "1", every=0.05)
-
-
-def tear(make_mesh, before=lambda primary: None):
-    """Returns a replica that has restarted with half of an MSET, its stopped primary, and the keys."""
-    mesh = make_mesh([2, 2], relayed=True, writers="primary", failover_quorum=1, appendfsync="always", consistency_wait=1, worker_stall_ms=600000)
-    primary = primary_of(mesh)
-    replica, = (node for node in mesh if node is not primary)
-    near, far = primary.keys_on(0, 1)[0], primary.keys_on(1, 1)[0]
-    run(primary, ("SET", near, 0), ("SET", far, 0))
-    confirm(primary, 1)
-    before(primary)
-    send_one_part(mesh, primary, replica, near, far)
-    for words in ("GET", far), ("MGET", near, far), ("EVAL", "return redis.call('GET', ARGV[1])", 0, far), ("DBSIZE",), ("FT.SEARCH", "i", "*"):
-        assert read(replica, *words) == "LOADING", words
-    await_event("health reports it", lambda: "catching_up" in condition_details(replica), every=0.05)
-    replica.crash()
-    primary.crash()
-    run(replica.start(), ("CONFIG", "SET", "replica-priority", 100))
-    await_event("it knows that it is torn", lambda: is_torn(replica), every=0.05)
-    return replica, primary, (near, far)

@@ -174,6 +174,13 @@ enum worker_message {
 	WORKER_TERM = 96,
 	/* To the worker; no fields. It syncs its WAL, and goes on in a new file. */
 	WORKER_CLOSE_WAL,
+
+	/* ---- to the worker, from the redo file; the only answer is WORKER_REFUSED ---- */
+	/* Partition u8, the goal's vector, a vector of other writes that may go. Drops a partition
+	 * that lacks some of the goal, unless it has writes that neither vector includes. */
+	WORKER_LOAD_DROP,
+	/* A piece (crdt/copy.h) for a dropped partition. The last one adopts the copy. */
+	WORKER_LOAD_PIECE,
 };
 
 enum poll_flag {

@@ -20,11 +20,9 @@
 #define DIFF_ANSWER_BYTES_MAX (2688ull << 20)
 enum { DIFF_HEAD_BYTES_MAX = 64 };
 
-/* In place of may_spool in WORKER_DIFF_BEGIN: the diff is an earlier copy of the worker's own, and
- * begins in DIFF_COPYING (ADR 215). */
-enum { DIFF_OF_BASE = 2 };
-/* Likewise: the nodes compare no keys. It asks for the size, and goes on to DIFF_COPYING. */
-enum { DIFF_OF_COPY = 3 };
+/* In place of may_spool in WORKER_DIFF_BEGIN: the nodes compare no keys. The worker asks for the
+ * size, and goes on to DIFF_COPYING. */
+enum { DIFF_OF_COPY = 2 };
 
 enum diff_stage {
 	DIFF_COMPARING, /* the status ends with the next query */

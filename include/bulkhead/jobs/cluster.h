@@ -58,10 +58,9 @@ const struct buf *former_names(void);
 
 /* ---- cluster/rollback_file.c ---- */
 
-/* DIR/bulkhead.rollback, DIR/bulkhead.undo (mesh/file.h) and a spill file, opened for gossip. */
+/* DIR/bulkhead.rollback, DIR/bulkhead.redo (mesh/file.h) and a spill file, opened for gossip. */
 
 #define ROLLBACK_FILE_NAME "bulkhead.rollback"
-#define UNDO_FILE_NAME "bulkhead.undo"
 
 /* At the start, before the event loop. Fatal if the file cannot be created. */
 void rollback_file_open(const struct node *node);

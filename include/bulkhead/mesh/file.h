@@ -14,9 +14,11 @@
 
 struct mesh;
 
+#define REDO_FILE_NAME "bulkhead.redo"
+
 enum mesh_file {
 	MESH_FILE_OF_SYNC, /* the last cut in strong mode (ADR 116), and else the spool (ADR 143) */
-	MESH_FILE_OF_UNDO, /* the last whole state of a torn replica (ADR 215) */
+	MESH_FILE_OF_REDO, /* what takes a replica to its next cut (ADR 171) */
 	MESH_FILES
 };
 

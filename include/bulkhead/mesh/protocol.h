@@ -168,10 +168,10 @@ enum peer_type {
 	/* A query of crdt/diff.h, and its answer. */
 	PEER_DIFF_QUERY = 80,
 	PEER_DIFF_ANSWER,
-	/* See src/mesh/state/whole.h. No fields; one at a time. */
-	PEER_PARTS_ASK = 98,
-	/* Flags u8; then partition u8 and vector for each whose parts have changed. */
-	PEER_PARTS,
+	/* See src/mesh/sync/prefix/peer_cuts.c. No fields; one at a time. */
+	PEER_CUT_GET = 98,
+	/* A u8 that is not 0 if the sender's data is at no cut; then partitions u8 with vectors. */
+	PEER_CUT_VECTORS,
 	/* From version 5 on: enum peer_wish u8, when it changes. */
 	PEER_WISH,
 };

@@ -60,6 +60,13 @@ enum {
 	RULE_POSTPONED = 4,  /* the node keeps its rule until then, against its setting */
 };
 
+/* Of a replica of a sole primary (mesh/sync/prefix/integrity.c). */
+enum data_state {
+	DATA_WHOLE,   /* it is that of a cut of the primary */
+	DATA_LOADING, /* it will be once the redo file is loaded */
+	DATA_TORN,    /* it will be only with the help of a peer */
+};
+
 /* What a node saves. */
 struct member_table {
 	unsigned node_id;
@@ -70,7 +77,7 @@ struct member_table {
 	unsigned protocol;      /* the version that the cluster uses; 0 stands for the oldest */
 	struct partset dropped; /* by an earlier release, and not back yet (mesh/catch_up.c) */
 	struct partset lost; /* with damaged files, until they are copied (mesh/shard_repair.c) */
-	struct partset torn; /* may have parts of transactions alone (mesh/sync/whole/loose.c) */
+	enum data_state data_state;
 	struct rule_change rule_change;
 	struct pins pins;
 	struct writers_mode writers;

@@ -1,5 +1,4 @@
-/* What a replica must not show while it has a part of a transaction without the others (ADR 190).
- */
+/* What a replica must not show while its data is at no cut of its primary (ADR 171). */
 #ifndef BULKHEAD_MESH_TORN_H
 #define BULKHEAD_MESH_TORN_H
 
@@ -7,8 +6,7 @@
 
 struct mesh;
 
-/* Returns the partitions that may lack a part of a transaction of which another partition has one.
- * The driver closes them to readers before it sends the workers any more. */
+/* The driver closes these partitions to readers before it sends the workers any more. */
 struct partset mesh_closed_partitions(const struct mesh *m);
 
 #endif

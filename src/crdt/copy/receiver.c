@@ -380,7 +380,7 @@ enum refusal receiver_foresee(const struct replica *r, struct slice state, enum 
 		return pressure;
 	const uint64_t id = wire_u64(&in);
 	const enum refusal without_memory = pressure == REFUSAL_MEMORY ? REFUSAL_NONE : pressure;
-	if (!replaces(r, partition) && !vector_is_plain(&theirs))
+	if (!replaces(r, partition))
 		return is_shrinking_diff(r, partition, id) ? without_memory : pressure;
 	return c != NULL && c->stage == COPY_READY && c->id == id ? without_memory : REFUSAL_GAP;
 }
@@ -420,6 +420,21 @@ enum refusal receiver_merge_state(struct replica *r, struct slice state)
 }
 
 /* ---- requests ---- */
+
+enum refusal receiver_load(struct replica *r, const struct piece *piece, enum refusal pressure)
+{
+	const unsigned partition = piece->partition;
+	if (replicated_vector(r->sh, partition)->count > 0)
+		return REFUSAL_NONE; /* it was not dropped, since an earlier pass has loaded it */
+	drop_revoke(r, partition);
+	enum refusal refusal = pressure != REFUSAL_NONE ? pressure : put(r, piece);
+	if (refusal == REFUSAL_NONE && !piece->is_last)
+		return REFUSAL_NONE;
+	if (refusal == REFUSAL_NONE)
+		refusal = replica_transact(r, adopt, r->receivers[partition]);
+	(void)discard(r, partition);
+	return refusal;
+}
 
 /* A copy beside the partition's own data must not keep the memory that clients lack. */
 static bool survives(const struct replica *r, const struct receiver *c, enum refusal refusal)

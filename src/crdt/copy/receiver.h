@@ -1,6 +1,7 @@
 #ifndef BULKHEAD_CRDT_COPY_RECEIVER_H
 #define BULKHEAD_CRDT_COPY_RECEIVER_H
 
+#include "bulkhead/crdt/copy.h"
 #include "replica-local.h"
 
 /* Answers WORKER_COPY_ASK, WORKER_COPY_PUT or WORKER_COPY_STEP. */
@@ -20,5 +21,7 @@ void receiver_serve_source(struct replica *r, struct wire *in);
 
 /* Returns true if a copy of the partition is staged, whole or in part. */
 bool receiver_has_copy(const struct replica *r, unsigned partition, bool *ret_is_plain);
+/* For WORKER_LOAD_PIECE. After a refusal the copy has to begin again. */
+enum refusal receiver_load(struct replica *r, const struct piece *piece, enum refusal pressure);
 
 #endif

@@ -25,6 +25,19 @@ static enum refusal vacate(struct replica *r, void *arg)
 	return REFUSAL_NONE;
 }
 
+enum refusal replacement_drop(struct replica *r, unsigned partition, const struct vector *goal,
+			      const struct vector *replaced)
+{
+	const struct vector *ours = replicated_vector(r->sh, partition);
+	const uint8_t field = (uint8_t)partition;
+	if (ours->count == 0 || vector_includes(ours, goal))
+		return REFUSAL_NONE;
+	if (!vector_includes(goal, ours) && !vector_includes(replaced, ours))
+		return REFUSAL_DIVERGED;
+	replacement_prepare(r, (struct slice){ &field, 1 });
+	return replica_transact(r, vacate, &partition);
+}
+
 void replacement_serve_vacate(struct replica *r, struct wire *in)
 {
 	const struct slice fields = { in->at, in->left };

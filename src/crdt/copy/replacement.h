@@ -3,6 +3,7 @@
 #ifndef BULKHEAD_CRDT_COPY_REPLACEMENT_H
 #define BULKHEAD_CRDT_COPY_REPLACEMENT_H
 
+#include "bulkhead/crdt/delta.h"
 #include "bulkhead/crdt/channel.h"
 
 struct replica;
@@ -14,5 +15,8 @@ void replacement_prepare(struct replica *r, struct slice state);
 
 /* Handles WORKER_VACATE. */
 void replacement_serve_vacate(struct replica *r, struct wire *in);
+/* For WORKER_LOAD_DROP. */
+enum refusal replacement_drop(struct replica *r, unsigned partition, const struct vector *goal,
+			      const struct vector *replaced);
 
 #endif

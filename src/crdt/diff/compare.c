@@ -540,7 +540,6 @@ static enum refusal take_answer(struct replica *r, struct comparison *c, struct 
 
 static void begin(struct replica *r, unsigned partition, uint64_t attempt, struct wire *in)
 {
-	static const struct vector no_writes;
 	const struct task keys = { .type = UNIT_ANY_TYPE };
 	compare_cancel(r, partition);
 	struct comparison *c = r->comparisons[partition] = mem_calloc(1, sizeof(*c));
@@ -549,15 +548,10 @@ static void begin(struct replica *r, unsigned partition, uint64_t attempt, struc
 	const unsigned way = wire_u8(in);
 	c->may_spool = way != 0;
 	c->needs_whole = way == DIFF_OF_COPY || replica_is_plain(r, partition);
-	c->replaces = way == DIFF_OF_BASE || (way == DIFF_OF_COPY && drop_has_permit(r, partition));
+	c->replaces = way == DIFF_OF_COPY && drop_has_permit(r, partition);
 	tx_begin(r->sh);
 	c->id = tx_stamp(r->sh);
 	tx_commit(r->sh);
-	if (way == DIFF_OF_BASE) {
-		c->is_base = c->is_whole = c->is_spooled = true;
-		c->stage = DIFF_COPYING;
-		drop_grant(r, partition, replicated_vector(r->sh, partition), &no_writes);
-	}
 	if (c->replaces)
 		return;
 	task_put(&c->tasks, TASK_WALK_RECEIVER, &keys, 0);

@@ -35,7 +35,6 @@ struct comparison {
 	bool is_whole;           /* the diff is the source's copy */
 	struct copy_stream copy;
 	bool replaces; /* that copy may lack writes of this node, by a permit (merge/drop.h) */
-	bool is_base;  /* it is the node's own earlier one, and so has fitted before */
 };
 
 /* Answers WORKER_DIFF_BEGIN or WORKER_DIFF_STEP. */

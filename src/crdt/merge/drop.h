@@ -1,5 +1,5 @@
 /* The one way in which a copy takes the place of a partition, instead of being merged into it: in
- * strong mode, on a node that has diverged, and when a torn replica rolls back. It reads no
+ * strong mode, on a node that has diverged, and when a replica loads its redo file. It reads no
  * metadata of the data, only vectors. */
 #ifndef BULKHEAD_CRDT_MERGE_DROP_H
 #define BULKHEAD_CRDT_MERGE_DROP_H

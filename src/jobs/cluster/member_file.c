@@ -187,7 +187,8 @@ void member_file_restore(const struct node *node, uint64_t cluster_id)
 		table->incarnation = clock_real_ms();
 	member_file_open(node);
 	table->cluster_id = cluster_id;
-	table->dropped = table->lost = table->torn = (struct partset){ 0 };
+	table->dropped = table->lost = (struct partset){ 0 };
+	table->data_state = DATA_WHOLE;
 	table->rule_change = (struct rule_change){ 0 };
 	table->vote_state = (struct vote_state){ 0 };
 	memset(table->primary, 0, sizeof(table->primary));

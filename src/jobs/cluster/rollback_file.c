@@ -7,10 +7,11 @@
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/log/names.h"
+#include "bulkhead/mesh/file.h"
 
 #include "jobs-local.h"
 
-static int file = -1, undo_file = -1, spill_file = -1;
+static int file = -1, redo_file = -1, spill_file = -1;
 
 static int open_file(const struct node *node, const char *name)
 {
@@ -31,7 +32,7 @@ void rollback_file_open(const struct node *node)
 	if (!cluster_mode(&node->settings).is_member)
 		return;
 	file = open_file(node, ROLLBACK_FILE_NAME);
-	undo_file = open_file(node, UNDO_FILE_NAME);
+	redo_file = open_file(node, REDO_FILE_NAME);
 	spill_file = log_open_unnamed_spill(node->dir_fd);
 }
 
@@ -47,7 +48,7 @@ void rollback_file_greet(const struct node *node)
 	if (file < 0)
 		return;
 	role_send(node, ROLE_GOSSIP, 0, CONTROL_ROLLBACK_FILE, NULL, 0, file);
-	role_send(node, ROLE_GOSSIP, 0, CONTROL_ROLLBACK_FILE, NULL, 0, undo_file);
+	role_send(node, ROLE_GOSSIP, 0, CONTROL_ROLLBACK_FILE, NULL, 0, redo_file);
 	if (spill_file >= 0)
 		role_send(node, ROLE_GOSSIP, 0, CONTROL_SPILL_FILE, NULL, 0, spill_file);
 }

@@ -14,6 +14,7 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/staged_restore.h"
 #include "bulkhead/log/names.h"
+#include "bulkhead/mesh/file.h"
 #include "bulkhead/mesh/table.h"
 #include "bulkhead/supervisor/colocation.h"
 
@@ -75,7 +76,7 @@ static void replace_files(const struct node *node)
 	const struct settings *s = &node->settings;
 	/* A member without data refuses to start beside the files of Redis. */
 	const char *const names[] = { LOG_DIR,         ROLLBACK_FILE_NAME,
-				      UNDO_FILE_NAME,  COLOCATION_MARK_NAME,
+				      REDO_FILE_NAME,  COLOCATION_MARK_NAME,
 				      s->dbfilename,   s->appendfilename,
 				      s->appenddirname };
 

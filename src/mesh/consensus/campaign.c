@@ -373,7 +373,7 @@ static void count_votes(struct mesh *m)
 	if (outcome == LOST)
 		return;
 	/* A round that began for the previous primary may still change the data. */
-	if (m->causal->round.stage != ROUND_IDLE || m->causal->pending.needs_reset) {
+	if (m->round.stage != ROUND_IDLE || m->causal->pending.needs_reset) {
 		c->is_due = true;
 		return;
 	}

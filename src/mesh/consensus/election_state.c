@@ -163,7 +163,7 @@ static void begin_leading(struct mesh *m, struct peer_link *l)
 	l->consensus.accepted = l->consensus.sent_commit = l->consensus.sent_stamp = 0;
 	l->ack.goal_index = 0;
 	for (unsigned i = 0; i < m->self.shards; i++) {
-		const uint64_t position = m->causal->round.position[i];
+		const uint64_t position = m->causal->own.position[i];
 		l->push.cursor[i] = (struct cursor){ .position = position,
 						     .live = position,
 						     .published = position,

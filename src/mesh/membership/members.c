@@ -188,7 +188,7 @@ void members_open(struct mesh *m, const struct member_table *saved)
 	ms->table.is_read_only = saved->is_read_only;
 	ms->table.dropped = saved->dropped;
 	ms->table.lost = saved->lost;
-	ms->table.torn = saved->torn;
+	ms->table.data_state = saved->data_state;
 	ms->table.rule_change = saved->rule_change;
 	for (unsigned i = 0; i < saved->rows; i++)
 		store_row(m, &saved->row[i], false);

@@ -292,7 +292,11 @@ static void unfinished_work_encode(const struct member_table *ms, struct buf *ou
 {
 	partitions_encode("dropped ", &ms->dropped, out);
 	partitions_encode("lost ", &ms->lost, out);
-	partitions_encode("torn ", &ms->torn, out);
+	const struct partset all = partset_all();
+	if (ms->data_state == DATA_TORN)
+		partitions_encode("torn ", &all, out);
+	else if (ms->data_state == DATA_LOADING)
+		buf_append_str(out, "loading .\n");
 	if (ms->rule_change.rule_hash != 0)
 		buf_printf(out, "rule-change %u %d .\n", ms->rule_change.rule_hash,
 			   ms->rule_change.refuses_writes);
@@ -302,7 +306,12 @@ static void unfinished_work_decode(struct wire *in, struct member_table *ret)
 {
 	partitions_decode(in, "dropped ", &ret->dropped);
 	partitions_decode(in, "lost ", &ret->lost);
-	partitions_decode(in, "torn ", &ret->torn);
+	struct partset torn = { 0 };
+	partitions_decode(in, "torn ", &torn);
+	if (!partset_is_empty(&torn))
+		ret->data_state = DATA_TORN;
+	else if (skip(in, "loading .\n"))
+		ret->data_state = DATA_LOADING;
 	if (skip(in, "rule-change ")) {
 		ret->rule_change.rule_hash = (uint32_t)read_number(in, 1, UINT32_MAX);
 		ret->rule_change.refuses_writes = read_number(in, 0, 1) != 0;

@@ -55,10 +55,16 @@ static bool is_ahead_of(const struct mesh_partition *part, const struct peer_lin
 	       !stored_includes(&l->report.latest[p], &part->fed);
 }
 
-/* A round that gossip has given up is not in `fed`, yet a busy worker may still merge it. */
-static bool may_merge_round(const struct group *g, const struct worker_channel *channel)
+/* Returns true if a round may have writes that the peer lacks. It waits for a busy worker even if
+ * they are for other shards. Those of an abandoned round have left `fed`. */
+static bool may_merge_round(const struct mesh *m, const struct peer_link *l,
+			    const struct worker_channel *channel)
 {
-	return g->has_open_round && channel->is_ready;
+	PARTSET_EACH (p, &m->intake.in_round) {
+		if (m->round.stage == ROUND_ABANDONED || is_ahead_of(&m->partition[p], l, p))
+			return channel->is_ready;
+	}
+	return false;
 }
 
 /* Returns the link to the node that a failover has named, until that takes writes. */
@@ -99,7 +105,7 @@ struct partset busy_unreported(const struct mesh *m)
 		if (l != NULL && leader_of(m, p)->reason != REASON_FORCED &&
 		    !terms_has_diverged(m, l, p) &&
 		    !report_is_unsynced(m, &l->push.cursor[part->channel->shard]) &&
-		    (has_unreported(part, l, p) || may_merge_round(&m->group, part->channel)))
+		    (has_unreported(part, l, p) || may_merge_round(m, l, part->channel)))
 			partset_add(&unreported, p);
 	}
 	const struct partset named = partset_common(unreported, &m->primary.named);
@@ -118,7 +124,7 @@ static bool is_needed_for(const struct mesh *m, unsigned p)
 	if (!partset_has(&m->primary.vacant, p)) {
 		const struct peer_link *l = find_successor(m, p);
 		return l != NULL && l->report.has_arrived &&
-		       (is_ahead_of(part, l, p) || may_merge_round(&m->group, part->channel));
+		       (is_ahead_of(part, l, p) || may_merge_round(m, l, part->channel));
 	}
 	if (election_best_peer(m, p) != 0)
 		return false;

@@ -8,7 +8,7 @@
  */
 #include "primary/crash.h"
 
-#include "sync/causal/rounds.h"
+#include "sync/causal/causal.h"
 
 /* A shard of this size is back in about the time that clients need to find another primary. Its
  * WAL may be long or its disk slow, though, so the wait is limited. */

@@ -31,9 +31,7 @@
 #include "sync/definitions.h"
 #include "sync/diverged/divergence.h"
 #include "sync/diverged/terms.h"
-#include "sync/whole/group.h"
-#include "sync/whole/parts.h"
-#include "sync/whole/undo.h"
+#include "sync/prefix/intake.h"
 #include "util/events.h"
 
 enum {
@@ -92,10 +90,10 @@ static bool lacks_only(const struct vector *ours, const struct vector *theirs, u
 	return true;
 }
 
-/* A torn peer may have to undo its writes, so it keeps them until it has the rest. */
+/* The writes of a torn peer may lack earlier ones. */
 static bool cannot_send(const struct peer_link *l, unsigned p)
 {
-	return report_shard(l, p)->is_stalled || l->parts.may_undo;
+	return report_shard(l, p)->is_stalled || l->cut.is_torn;
 }
 
 static bool is_forced(const struct mesh *m, unsigned p)
@@ -140,22 +138,11 @@ static bool lags_behind(const struct mesh *m, const struct peer_link *l, unsigne
 	       elapsed_us(m, l->report.target[p].since_us) > LAG_MAX_US;
 }
 
-/* If every shard of every member is heard, the node gets the other parts before it leads, or else
- * they no longer exist, and it rolls back. One that cannot would lead with a part, so an earlier
- * process's forced failover does not count for it. */
-bool election_lacks_parts(const struct mesh *m)
+/* An earlier process's forced failover does not count. */
+bool election_is_torn(const struct mesh *m)
 {
-	const bool was_forced = is_primary(m, 0) && leader_of(m, 0)->reason == REASON_FORCED;
-	bool hears_all = m->primary.heard >= members_count(m);
-	if (!parts_are_torn(m) || !partset_is_empty(&m->primary.active))
-		return false;
-	if (parts_are_stuck(m))
-		return !is_forced(m, 0);
-	for (unsigned i = 0; i < m->links; i++) {
-		for (unsigned shard = 0; shard < m->link[i]->stream->remote.shards; shard++)
-			hears_all &= !m->link[i]->report.shard[shard].is_stalled;
-	}
-	return !hears_all && !was_forced && !FAULT_BREAKS("whole.lead");
+	return m->integrity.state == DATA_TORN && partset_is_empty(&m->primary.active) &&
+	       !is_forced(m, 0) && !FAULT_BREAKS("prefix.lead");
 }
 
 /* Nodes in different modes refuse each other, so during a rolling change the restarted ones cannot
@@ -196,7 +183,9 @@ static struct partset find_ready(const struct mesh *m)
 	/* A member with the old placement rule may still be the primary (rule_change.c). */
 	if (m->members.table.rule_change.refuses_writes)
 		return none;
-	if (election_lacks_parts(m) || election_member_in_other_mode(m) != 0)
+	if (election_is_torn(m) || election_member_in_other_mode(m) != 0)
+		return none;
+	if (m->loading.stage != LOAD_IDLE && !is_forced(m, 0))
 		return none;
 	/* Replacing a partition empties its shard's backlog, from which a primary sends. */
 	if (divergence_awaits_copy(m) && !FAULT_BREAKS("primary.latest"))
@@ -474,8 +463,7 @@ static void activate(struct mesh *m)
 	if (partset_is_empty(&confirmed) ||
 	    (!pr->is_spread && !partset_equals(&confirmed, &waiting)))
 		return;
-	if (!group_is_idle(m) || election_lacks_parts(m) || election_member_in_other_mode(m) != 0 ||
-	    !undo_permits_leading(m))
+	if (!intake_is_idle(m) || election_is_torn(m) || election_member_in_other_mode(m) != 0)
 		return;
 	PARTSET_EACH (p, &confirmed) {
 		if (leader_of(m, p)->instance == m->self.instance ? !may_succeed(m, p)

@@ -38,7 +38,7 @@ static enum peer_wish own_wish(const struct mesh *m)
 	if (m->forms.merge_us != 0 && elapsed_us(m, m->forms.merge_us) < MERGE_US)
 		return PEER_WISH_MERGEABLE;
 	if (m->members.saved_protocol < PEER_VERSION_5 || !m->primary.is_on ||
-	    m->members.table.rule_change.refuses_writes)
+	    m->members.table.rule_change.refuses_writes || m->loading.stage != LOAD_IDLE)
 		return PEER_WISH_NONE;
 	/* Until then a worker has consumer groups that it has yet to send, as operations. */
 	for (unsigned i = 0; i < m->self.shards; i++) {
@@ -158,6 +158,14 @@ bool forms_has_plain(const struct mesh *m)
 			has |= vector_is_plain(reported(m->link[i], p));
 	}
 	return has;
+}
+
+bool forms_permit_writers(const struct mesh *m)
+{
+	bool is_loading = m->loading.stage != LOAD_IDLE;
+	for (unsigned i = 0; i < m->links && m->members.table.protocol >= PEER_VERSION_5; i++)
+		is_loading |= m->link[i]->forms.theirs == PEER_WISH_NONE;
+	return channels_have_reported(m) && !forms_has_plain(m) && !is_loading;
 }
 
 bool forms_need_primary(const struct mesh *m)

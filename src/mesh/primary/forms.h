@@ -24,5 +24,7 @@ bool forms_admit_merge(struct mesh *m);
 
 void forms_send(const struct mesh *m, struct peer_link *l);
 void forms_on_wish(struct link_forms *forms, struct wire *in);
+/* Returns true if every node that is connected has its partitions in mergeable form. */
+bool forms_permit_writers(const struct mesh *m);
 
 #endif

@@ -82,7 +82,7 @@ static unsigned for_health_failure(const struct mesh *m, unsigned p)
 			  elapsed_us(m, m->created_us) > PEER_DOWN_US;
 	bool lacks_writes = !partset_has(&m->primary.active, p) &&
 			    !election_was_named_within(m, MERGE_US) &&
-			    (unmerged_blocker(m, p) != NULL || election_lacks_parts(m));
+			    (unmerged_blocker(m, p) != NULL || election_is_torn(m));
 	/* A command that cannot be cancelled keeps it from beginning to lead. */
 	bool is_busy = partset_has(&m->primary.busy.partitions, p) &&
 		       !election_was_named_within(m, HANDOVER_US);
@@ -185,7 +185,16 @@ static bool plan(struct mesh *m, const struct cause *cause)
 		if (h->successor[p] != 0)
 			partset_add(&h->partitions, p);
 	}
-	return !partset_is_empty(&h->partitions);
+	const unsigned first = partset_next(&h->partitions, 0);
+	if (first == BH_PARTITIONS)
+		return false;
+	/* A sole primary's trouble with one shard is a reason to give up all partitions. */
+	if (cause->reason == REASON_UNHEALTHY && !pr->is_spread) {
+		h->partitions = pr->named;
+		PARTSET_EACH (p, &pr->named)
+			h->successor[p] = h->successor[first];
+	}
+	return true;
 }
 
 static void begin(struct mesh *m)

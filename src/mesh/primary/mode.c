@@ -73,7 +73,7 @@ void mode_tick(struct mesh *m)
 		store(m, (struct writers_mode){ own.version + (own.version != 0), true });
 		return;
 	}
-	if (own.has_primary && is_unanimous && (!channels_have_reported(m) || forms_has_plain(m)))
+	if (own.has_primary && is_unanimous && !forms_permit_writers(m))
 		return;
 	/* An established mode stays unless all members want the other one. */
 	if (!is_unanimous && own.version != 0)

@@ -12,16 +12,12 @@
 #include "primary/quorum.h"
 #include "primary/unmerged.h"
 #include "state/lookup.h"
-#include "sync/whole/parts.h"
 
 enum { IDLE_US = 500 * 1000 }; /* far longer than a handover normally takes */
 
 #define TORN_ADVICE \
-	"this node may have half of a transaction: start the former primary, or run cluster " \
-	"failover --force"
-#define STUCK_ADVICE \
-	"this node may have half of a transaction, and cannot undo it: start a member that has " \
-	"the data, or run cluster failover --force to keep that half"
+	"this node lacks writes that came before others that it has: start a member that has the " \
+	"data, or run cluster failover --force to go on without them"
 
 static void describe_dissent(const struct mesh *m, char text[MESH_ERROR_SIZE])
 {
@@ -35,11 +31,11 @@ static void describe_dissent(const struct mesh *m, char text[MESH_ERROR_SIZE])
 		 node_id, is_on ? "any" : "primary", is_on ? "primary" : "any");
 }
 
-/* A primary that has lost its data cannot get it from a stuck node. */
+/* A primary that has lost its data cannot get it from a torn node. */
 static bool is_awaited_in_vain(const struct mesh *m)
 {
 	const struct peer_link *l = link_of_node(m, leader_of(m, 0)->node_id);
-	return parts_are_stuck(m) && l != NULL && partset_is_empty(&l->primary.stance.writing);
+	return m->integrity.state == DATA_TORN && l != NULL && partset_is_empty(&l->primary.stance.writing);
 }
 
 /* Returns a peer whose stalled shard keeps this node from a partition that nobody writes. */
@@ -99,8 +95,10 @@ static void describe_obstacle(const struct mesh *m, char text[MESH_ERROR_SIZE])
 			"or run cluster failover --force to go on without them",
 			stalled->peer->node_id);
 	else if ((!partset_is_empty(&pr->vacant) || p < BH_PARTITIONS || is_awaited_in_vain(m)) &&
-		 election_lacks_parts(m))
-		snprintf(text, MESH_ERROR_SIZE, parts_are_stuck(m) ? STUCK_ADVICE : TORN_ADVICE);
+		 election_is_torn(m))
+		snprintf(text, MESH_ERROR_SIZE, TORN_ADVICE);
+	else if (!partset_is_empty(&pr->vacant) && m->loading.stage != LOAD_IDLE)
+		snprintf(text, MESH_ERROR_SIZE, "this node can lead once it has loaded " REDO_FILE_NAME);
 	else if (!partset_is_empty(&pr->vacant))
 		snprintf(text, MESH_ERROR_SIZE,
 			 "%u partitions have no primary: no node that holds them is ready",
@@ -165,8 +163,8 @@ void primary_describe(const struct mesh *m, struct mesh_status *ret)
 	s->quorum = quorum_size(m);
 	s->heard = pr->heard;
 	s->unreachable_ms = elapsed_us(m, pr->reached_us) / 1000;
-	if (m->parts.lost_us != 0)
-		ret->torn_s_ago = (uint32_t)(elapsed_us(m, m->parts.lost_us) / 1000000) + 1;
+	if (m->integrity.lost_us != 0)
+		ret->torn_s_ago = (uint32_t)(elapsed_us(m, m->integrity.lost_us) / 1000000) + 1;
 	s->vacant = partset_count(&pr->vacant);
 	PARTSET_EACH (p, &pr->vacant) /* a copy is up, but no election will end the outage */
 		ret->placement.unavailable +=

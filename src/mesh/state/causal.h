@@ -24,12 +24,6 @@ enum { CUTS_BYTES_MAX = 4 << 10 };
 enum { CUTS_BYTES_MAX = 4 << 20 };
 #endif
 
-/* A vector for each partition. */
-struct vectors {
-	struct partset used;
-	struct stored_vector of[BH_PARTITIONS];
-};
-
 struct link_cuts {
 	/* Sending. */
 	struct partset changed;
@@ -50,12 +44,8 @@ struct link_cuts {
 	bool is_overrun;      /* cuts are dropped until the queue is empty */
 };
 
-struct round {
-	enum { ROUND_IDLE, ROUND_RUNNING, ROUND_ABANDONED } stage;
-	uint64_t number, begun_us;
-	uint64_t since_us;   /* polls from this time on follow an abandoned one */
-	uint64_t unanswered; /* a bit per shard */
-	uint64_t items;
+/* What the rounds yield. */
+struct own_cut {
 	bool closes;
 	uint64_t due_us;                  /* of the next one */
 	uint64_t position[BH_SHARDS_MAX]; /* of the cut, in each backlog */
@@ -64,15 +54,12 @@ struct round {
 	struct partset changed; /* `cut` has, since the links were told */
 };
 
+/* What causal mode adds to struct held. */
 struct pending {
-	struct buf items[BH_SHARDS_MAX]; /* as in WORKER_ROUND */
-	uint64_t bytes, limit;
+	uint64_t limit;
 	uint64_t low_limit, high_limit; /* the two values of `limit` */
-	struct partset partitions;      /* includes those with a delta or state among the items */
-	struct vectors safe;            /* the union of the cuts that are reached */
 	struct vectors states;          /* of pending states that are not within `safe` */
 	uint64_t states_us;             /* when those were last being completed */
-	bool has_news;                  /* an item may have become safe */
 	bool is_full;                   /* over the limit even after the last round */
 	bool needs_reset;
 	bool awaits_saving; /* sync/rollback/ */
@@ -103,7 +90,7 @@ struct library_sets {
 
 struct causal {
 	struct library_sets libraries;
-	struct round round;
+	struct own_cut own;
 	struct pending pending;
 	struct gate gate;
 	struct rollback rollback;

@@ -31,10 +31,10 @@
 #include "state/messages.h"
 #include "state/offsets.h"
 #include "state/placement.h"
+#include "state/prefix.h"
 #include "state/primary.h"
 #include "state/spool.h"
 #include "state/subscribers.h"
-#include "state/whole.h"
 #include "util/containers.h"
 
 enum {
@@ -338,7 +338,7 @@ struct peer_link {
 	uint32_t rate[BH_PARTITIONS]; /* placement/load.c */
 	struct link_read_barrier read_barrier;
 	struct link_definition_acks definition_acks;
-	struct link_parts parts;
+	struct peer_cut cut;
 	struct link_forms forms;
 };
 
@@ -416,10 +416,9 @@ struct repair {
 		REPAIR_COMPARES,
 		REPAIR_AWAITS_ANSWER,
 		REPAIR_ASKS_SOURCE,
-		REPAIR_AWAITS_PARTS, /* before `reference` is adopted */
 	} copy;
-	struct buf reference;
-	uint64_t since_us;  /* of REPAIR_AWAITS_PARTS */
+	bool is_for_file;   /* the attempt's pieces go to the redo file */
+	bool owes_ack;      /* for such a piece */
 	bool replaces;      /* the attempt is for a partition that has diverged */
 	bool has_compared;  /* in this attempt, which then needs a copy */
 	bool has_outgrown;  /* a copy has not fitted, and the spool is still to be tried */
@@ -511,11 +510,13 @@ struct mesh {
 	struct primary primary;
 	struct divergence divergence;
 	struct forms forms;
+	struct held held;
+	struct round round;
 	struct live_cuts live_cuts;
-	struct parts parts;
-	struct group group;
-	struct loose loose;
-	struct undo undo;
+	struct intake intake;
+	struct redo redo;
+	struct loading loading;
+	struct integrity integrity;
 	struct spool spool;
 	uint64_t piece_us; /* when a piece of a delta last went to a worker */
 	struct offsets offsets;
@@ -637,22 +638,33 @@ static inline bool link_has_room(const struct peer_link *l, uint64_t limit)
 	return link_unsent_bytes(l) < limit;
 }
 
-static inline bool undo_is_open(const struct mesh *m)
+static inline uint64_t all_shards(const struct mesh *m)
 {
-	return m->undo.stage >= UNDO_SCANNING;
+	return UINT64_MAX >> (BH_SHARDS_MAX - m->self.shards);
 }
 
-/* Returns true if a rollback could take the partition's latest writes away. */
-static inline bool undo_may_revert(const struct mesh *m, unsigned p)
+/* Returns true in the mode of state/prefix.h. */
+static inline bool prefix_applies(const struct mesh *m)
 {
-	return undo_is_open(m) &&
-	       (m->undo.stage == UNDO_SCANNING || partset_has(&m->undo.saved, p));
+	return has_sole_primary(m) && m->causal == NULL && m->ownership.factor == 0;
 }
 
-/* Returns false while the member table on disk differs in the loose partitions. */
-static inline bool loose_is_recorded(const struct mesh *m)
+static inline bool prefix_follows(const struct mesh *m)
 {
-	return !m->members.is_stored || m->members.saved_version >= m->loose.members_version;
+	return prefix_applies(m) && partset_is_empty(&m->primary.active) &&
+	       partset_is_empty(&m->primary.writable);
+}
+
+/* Returns true if the peers' writes wait for their cut. A torn node has nothing to keep whole. */
+static inline bool prefix_holds(const struct mesh *m)
+{
+	return prefix_follows(m) && (m->integrity.state != DATA_TORN || m->integrity.is_mending);
+}
+
+/* Returns true if some are waiting. */
+static inline bool prefix_has_writes(const struct mesh *m)
+{
+	return m->held.bytes > 0 || m->redo.is_open || m->redo.is_sealed;
 }
 
 static inline bool channel_has_room(const struct worker_channel *channel, uint64_t limit)

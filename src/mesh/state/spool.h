@@ -27,8 +27,6 @@ struct spool {
 	bool is_stale; /* the file has to be emptied first */
 	bool has_end;  /* the last record is appended */
 	bool awaits_worker, is_cancelled;
-	struct peer_link *source; /* since `asked_us`, until the group permits the merge */
-	uint64_t asked_us;
 	uint64_t offset, next; /* of the record for the worker, and of the one after it */
 	uint64_t due_us, lsn;
 	struct partset unfinished; /* as the workers have reported */

@@ -14,7 +14,6 @@
 
 #include "state/causal.h"
 #include "sync/diverged/divergence.h"
-#include "sync/whole/parts.h"
 #include "transport/durable.h"
 #include "util/containers.h"
 
@@ -75,10 +74,10 @@ static void send_acks(const struct mesh *m, struct peer_link *l)
 {
 	struct buf *out = link_out(l);
 	size_t begin = 0;
-	const bool is_stuck = parts_are_stuck(m);
+	if (m->integrity.state != DATA_WHOLE && !FAULT_BREAKS("prefix.ack"))
+		return;
 	PARTSET_EACH (p, &l->ack.changed) {
-		if (((is_stuck || undo_may_revert(m, p)) && !FAULT_BREAKS("whole.ack")) ||
-		    divergence_has(&m->divergence, p))
+		if (divergence_has(&m->divergence, p))
 			continue;
 		partset_remove(&l->ack.changed, p);
 		const struct span *span =
@@ -204,11 +203,11 @@ static void advance_by_cuts(struct mesh *m, struct peer_link *l)
 			l->peer->acked_us[i] =
 				ack->goal_index == log->held ? m->now.mono_us : ack->goal_us[i];
 		}
-		if (ack->goal_index == log->held || m->causal->round.stage != ROUND_IDLE)
+		if (ack->goal_index == log->held || m->round.stage != ROUND_IDLE)
 			return;
 		ack->goal_index = log->held;
 		for (unsigned i = 0; i < m->self.shards; i++) {
-			ack->goal[i] = m->causal->round.position[i];
+			ack->goal[i] = m->causal->own.position[i];
 			ack->goal_us[i] = m->now.mono_us;
 		}
 	}

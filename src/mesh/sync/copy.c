@@ -11,6 +11,8 @@
  * throughout then. Without that room the diff goes to disk (spool.c). Strong mode makes room for a
  * copy instead (causal/room.c).
  *
+ * The replica of a sole primary takes no diffs, and its copies go to the redo file (prefix/redo.c).
+ *
  * A partition that has diverged is not compared, but always takes the copy, which replaces it as in
  * strong mode. Without room for both, the copy goes to disk.
  *
@@ -20,12 +22,14 @@
 
 #include "bulkhead/base/spill.h"
 #include "bulkhead/crdt/copy.h"
+#include "membership/unawaited.h"
 #include "sync/causal/room.h"
 #include "sync/diverged/divergence.h"
 #include "sync/inbox.h"
+#include "sync/prefix/intake.h"
+#include "sync/prefix/redo.h"
 #include "sync/repair.h"
 #include "sync/spool.h"
-#include "sync/whole/group.h"
 #include "transport/channel.h"
 #include "util/containers.h"
 
@@ -47,7 +51,7 @@ static void queue_request(struct mesh *m, enum worker_message type, unsigned p)
 static bool is_current(const struct mesh *m, unsigned p, uint64_t attempt)
 {
 	const struct repair *r = &m->partition[p].repair;
-	return attempt != 0 && r->attempt == attempt && r->copy != REPAIR_AWAITS_PARTS;
+	return attempt != 0 && r->attempt == attempt;
 }
 
 /* How a worker's answer to a request about a copy or a comparison begins. */
@@ -83,45 +87,6 @@ static void ask_to_replace(struct mesh *m, unsigned p)
 	wire_end_section(queue, begin);
 }
 
-void copy_begin(struct mesh *m, unsigned p)
-{
-	struct repair *r = &m->partition[p].repair;
-	r->attempt = ++m->copy_attempts;
-	r->copy = REPAIR_ASKS_WORKER;
-	r->has_compared = false;
-	r->replaces = divergence_is_source(m, r->source, p);
-	if (r->replaces)
-		ask_to_replace(m, p);
-	else
-		queue_request(m, WORKER_COPY_ASK, p);
-}
-
-void copy_on_piece(struct mesh *m, struct peer_link *l, struct wire *in)
-{
-	const struct slice fields = { in->at, in->left };
-	struct piece piece;
-	if (!piece_decode(in, &piece))
-		return;
-	struct mesh_partition *part = &m->partition[piece.partition];
-	struct fifo *queue = &part->channel->copy_requests;
-	l->transfer.chunk_us = m->now.mono_us;
-	if (!is_current(m, piece.partition, piece.attempt) || part->repair.source != l)
-		return;
-	if (fifo_len(queue) > QUEUED_BYTES_MAX) {
-		repair_cancel(m, piece.partition);
-		return;
-	}
-	/* The copy includes the deltas that arrive before its end. */
-	if (piece.is_last)
-		repair_hold_deltas(m, piece.partition, 0);
-	else
-		repair_release_deltas(m, piece.partition);
-	part->repair.copy_node = l->peer->node_id;
-	size_t begin = worker_message_begin(&queue->buf, WORKER_COPY_PUT);
-	buf_append(&queue->buf, fields.ptr, fields.len);
-	wire_end_section(&queue->buf, begin);
-}
-
 static void end_request(struct peer_link *l, unsigned p, bool is_complete)
 {
 	if (!partset_has(&l->transfer.copying, p))
@@ -150,29 +115,102 @@ static void send_offset(struct repair *r, unsigned p, bool needs_copy, uint64_t 
 	r->copy = REPAIR_ASKS_SOURCE;
 }
 
-static void adopt_if_permitted(struct mesh *m, unsigned p)
-{
-	struct repair *r = &m->partition[p].repair;
-	if ((r->replaces || !group_can_hold(m, slice_of_buf(&r->reference))) &&
-	    !group_permits_bypass(m, r->source, p, r->since_us))
-		return;
-	(void)repair_merge_state(m, r->source, &r->reference);
-	buf_free(&r->reference);
-}
-
 /* Returns false if the reference is malformed. */
 static bool adopt(struct mesh *m, unsigned p, struct slice reference)
 {
-	struct repair *r = &m->partition[p].repair;
+	struct buf state = { 0 };
 	if (!state_is_reference(reference) || reference.ptr[0] != p)
 		return false;
-	buf_clear(&r->reference);
-	buf_append(&r->reference, reference.ptr, reference.len);
-	r->copy = REPAIR_AWAITS_PARTS;
-	r->since_us = m->now.mono_us;
-	group_expect_bypass(r->source);
-	adopt_if_permitted(m, p);
+	buf_append(&state, reference.ptr, reference.len);
+	(void)repair_merge_state(m, m->partition[p].repair.source, &state);
+	buf_free(&state);
 	return true;
+}
+
+/* ---- beginning ---- */
+
+/* Otherwise the two have to be merged, so neither is a prefix of the other. */
+static bool is_for_file(const struct mesh *m, const struct peer_link *l, unsigned p)
+{
+	return prefix_holds(m) && (divergence_is_source(m, l, p) ||
+				   stored_includes(&l->report.latest[p], &m->partition[p].fed));
+}
+
+bool copy_may_begin(struct mesh *m, const struct peer_link *l, unsigned p)
+{
+	return !is_for_file(m, l, p) || intake_prepare_copy(m);
+}
+
+void copy_begin(struct mesh *m, unsigned p)
+{
+	struct repair *r = &m->partition[p].repair;
+	r->attempt = ++m->copy_attempts;
+	r->copy = REPAIR_ASKS_WORKER;
+	r->has_compared = r->owes_ack = false;
+	r->replaces = divergence_is_source(m, r->source, p);
+	r->is_for_file = m->redo.is_open && is_for_file(m, r->source, p);
+	if (r->is_for_file)
+		send_offset(r, p, true, m->redo.copy[p].id, m->redo.copy[p].offset);
+	else if (r->replaces)
+		ask_to_replace(m, p);
+	else
+		queue_request(m, WORKER_COPY_ASK, p);
+}
+
+/* ---- pieces ---- */
+
+static void file_piece(struct mesh *m, struct peer_link *l, const struct piece *piece,
+		       struct slice fields)
+{
+	const unsigned p = piece->partition;
+	struct repair *r = &m->partition[p].repair;
+	const struct vector *fed = stored_get(&m->partition[p].fed);
+	r->owes_ack = true;
+	if (!redo_add_piece(&m->redo, piece, fields)) {
+		repair_cancel(m, p);
+		return;
+	}
+	if (!piece->is_last)
+		return;
+	end_request(l, p, true);
+	if (r->replaces ? !divergence_is_source(m, l, p) || !vector_has_diverged(fed, &piece->vector)
+			: !vector_includes(&piece->vector, fed) ||
+				  unawaited_blocks_vector(m, p, &piece->vector)) {
+		repair_cancel(m, p);
+		return;
+	}
+	redo_note_copy(&m->redo, piece, r->replaces ? fed : NULL);
+	repair_note_filed_copy(m, l, p, &piece->vector);
+}
+
+void copy_on_piece(struct mesh *m, struct peer_link *l, struct wire *in)
+{
+	const struct slice fields = { in->at, in->left };
+	struct piece piece;
+	if (!piece_decode(in, &piece))
+		return;
+	struct mesh_partition *part = &m->partition[piece.partition];
+	struct fifo *queue = &part->channel->copy_requests;
+	l->transfer.chunk_us = m->now.mono_us;
+	if (!is_current(m, piece.partition, piece.attempt) || part->repair.source != l)
+		return;
+	if (fifo_len(queue) > QUEUED_BYTES_MAX) {
+		repair_cancel(m, piece.partition);
+		return;
+	}
+	/* The copy includes the deltas that arrive before its end. */
+	if (piece.is_last)
+		repair_hold_deltas(m, piece.partition, 0);
+	else
+		repair_release_deltas(m, piece.partition);
+	part->repair.copy_node = l->peer->node_id;
+	if (part->repair.is_for_file) {
+		file_piece(m, l, &piece, fields);
+		return;
+	}
+	size_t begin = worker_message_begin(&queue->buf, WORKER_COPY_PUT);
+	buf_append(&queue->buf, fields.ptr, fields.len);
+	wire_end_section(&queue->buf, begin);
 }
 
 /* ---- comparisons ---- */
@@ -311,7 +349,7 @@ void copy_on_comparison(struct mesh *m, struct worker_channel *channel, struct w
 	if (stage == DIFF_HELD) {
 		(void)wire_require(in, adopt(m, p, wire_take(&rest, rest.left)));
 	} else {
-		spool_ask_group(m, r->source, p);
+		r->source->cut.must_ask = true;
 		repair_note_state(m, r->source, p);
 		repair_cancel(m, p);
 	}
@@ -444,9 +482,11 @@ void copy_step(struct mesh *m)
 	/* Its messages have whole elements, and pass through several buffers of this process. */
 	(void)spill_set_automatic(may_have_late_answer(m) || has_comparison(m));
 	PARTSET_EACH (p, &m->repairing) {
-		const struct repair *r = &m->partition[p].repair;
-		if (r->attempt != 0 && r->copy == REPAIR_AWAITS_PARTS)
-			adopt_if_permitted(m, p);
+		struct repair *r = &m->partition[p].repair;
+		if (!r->is_for_file || !r->owes_ack || redo_is_behind(&m->redo))
+			continue;
+		r->owes_ack = false;
+		send_offset(r, p, true, m->redo.copy[p].id, m->redo.copy[p].offset);
 	}
 	for (unsigned i = 0; i < m->self.shards; i++)
 		feed(m, &m->channel[i]);

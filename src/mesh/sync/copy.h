@@ -3,6 +3,8 @@
 
 #include "state/mesh.h"
 
+/* Returns false if the partition's state cannot be taken from that peer yet. */
+bool copy_may_begin(struct mesh *m, const struct peer_link *l, unsigned p);
 /* Starts an attempt to get the partition's state from its repair's source. */
 void copy_begin(struct mesh *m, unsigned p);
 void copy_on_piece(struct mesh *m, struct peer_link *l, struct wire *in);

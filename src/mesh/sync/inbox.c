@@ -23,10 +23,11 @@
 #include "sync/causal/replace.h"
 #include "sync/diverged/divergence.h"
 #include "sync/diverged/terms.h"
+#include "sync/prefix/intake.h"
+#include "sync/prefix/integrity.h"
+#include "sync/prefix/peer_cuts.h"
 #include "sync/repair.h"
 #include "sync/spool.h"
-#include "sync/whole/group.h"
-#include "sync/whole/parts.h"
 #include "transport/channel.h"
 #include "util/containers.h"
 
@@ -38,7 +39,7 @@ static enum verdict judge(const struct mesh *m, const struct delta *delta)
 {
 	const struct vector *fed = stored_get(&m->partition[delta->partition].fed);
 	if (replace_blocks(m, delta->partition) || spool_blocks(m, delta->partition) ||
-	    divergence_has(&m->divergence, delta->partition) || m->undo.stage == UNDO_RESTORING)
+	    divergence_has(&m->divergence, delta->partition) || integrity_blocks(m))
 		return VERDICT_EARLY;
 	if (vector_conflicts(fed, &delta->span))
 		return VERDICT_OVERLAP;
@@ -48,6 +49,13 @@ static enum verdict judge(const struct mesh *m, const struct delta *delta)
 	    unawaited_blocks_delta(m, delta))
 		return VERDICT_EARLY;
 	return terms_refuse_delta(m, delta) ? VERDICT_UNSENT : VERDICT_USABLE;
+}
+
+/* Refusing an overlap is left to the worker. */
+static bool goes_to_worker(struct mesh *m, enum verdict verdict, struct slice bytes)
+{
+	return verdict == VERDICT_OVERLAP ||
+	       (verdict == VERDICT_USABLE && !causal_defer(m, WORKER_DELTAS, bytes));
 }
 
 /* Returns false if the delta has to be held. */
@@ -61,19 +69,16 @@ static bool feed(struct mesh *m, struct peer_link *l, const struct delta *delta,
 	enum verdict verdict = judge(m, delta);
 	if (verdict == VERDICT_EARLY)
 		return false;
-	if (delta->form == DELTA_PIECE) {
-		if (verdict == VERDICT_USABLE)
-			channel_put_delta(part->channel, bytes);
-		m->piece_us = m->now.mono_us;
-		partset_remove(&l->inbox.stuck, delta->partition);
-		return true;
-	}
-	/* Refusing an overlap is left to the worker. */
-	if (verdict == VERDICT_OVERLAP ||
-	    (verdict == VERDICT_USABLE && !causal_defer(m, WORKER_DELTAS, bytes) &&
-	     !group_defer_delta(m, l, delta, bytes)))
+	if (verdict == VERDICT_USABLE && prefix_holds(m)) {
+		if (!intake_hold_delta(m, delta, bytes))
+			verdict = VERDICT_KNOWN; /* repair fetches it again */
+	} else if (delta->form == DELTA_PIECE ? verdict == VERDICT_USABLE
+					      : goes_to_worker(m, verdict, bytes)) {
 		channel_put_delta(part->channel, bytes);
-	if (verdict == VERDICT_USABLE) {
+	}
+	if (delta->form == DELTA_PIECE) {
+		m->piece_us = m->now.mono_us;
+	} else if (verdict == VERDICT_USABLE) {
 		stored_add(&part->fed, &delta->span);
 		partset_add(&m->releasable, delta->partition);
 	}
@@ -81,15 +86,15 @@ static bool feed(struct mesh *m, struct peer_link *l, const struct delta *delta,
 	return true;
 }
 
-static bool on_delta(struct mesh *m, struct peer_link *l, struct slice bytes, bool is_part)
+static bool on_delta(struct mesh *m, struct peer_link *l, struct slice bytes)
 {
 	struct delta delta;
 	if (!delta_decode(bytes, &delta))
 		return false;
 	if (!partset_has(&m->ownership.wants, delta.partition) || !takes_writes_from(m, l))
 		return true;
-	if (is_part)
-		parts_on_part(l, &delta);
+	if (prefix_follows(m))
+		peer_cut_add(&l->cut, delta.partition, &delta.span);
 	struct fifo *held = &l->inbox.held[delta.partition];
 	uint64_t before = fifo_len(held);
 	if (before > 0 || !feed(m, l, &delta, bytes)) {
@@ -107,7 +112,7 @@ static bool on_publish(struct mesh *m, struct peer_link *l, struct slice bytes)
 		return true;
 	struct worker_channel *channel = m->partition[bytes.ptr[0]].channel;
 	if (!causal_on_publish(l, bytes) && channel_has_room(channel, OUTPUT_BYTES_MAX) &&
-	    !group_defer_message(m, bytes))
+	    !intake_hold_message(m, bytes))
 		channel_put(channel, WORKER_PUBLISH, bytes);
 	return true;
 }
@@ -118,9 +123,9 @@ void inbox_on_batch(struct mesh *m, struct peer_link *l, struct wire *in)
 		unsigned item = wire_u8(in);
 		struct slice bytes = wire_bytes(in);
 		if (item == PEER_ITEM_DELTA || item == PEER_ITEM_PART)
-			(void)wire_require(in, on_delta(m, l, bytes, item == PEER_ITEM_PART));
+			(void)wire_require(in, on_delta(m, l, bytes));
 		else if (item == PEER_ITEM_DISORDER)
-			parts_note_disorder(l);
+			l->cut.must_ask = true;
 		else
 			(void)wire_require(in,
 					   item == PEER_ITEM_PUBLISH && on_publish(m, l, bytes));
@@ -162,10 +167,10 @@ static void release_queue(struct mesh *m, struct peer_link *l, unsigned p)
 	fifo_free(held);
 }
 
-/* The held deltas may be the rest of a transaction, and the peer a primary that has failed. */
+/* The held deltas may be the rest of a cut, and the peer a primary that has failed. */
 void inbox_close(struct mesh *m, struct peer_link *l)
 {
-	l->inbox.is_draining = parts_apply(m);
+	l->inbox.is_draining = prefix_applies(m);
 	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
 		if (l->inbox.is_draining)
 			release_queue(m, l, p);
@@ -198,10 +203,10 @@ static bool has_recent_pieces(const struct mesh *m)
 
 bool inbox_expects_stubs(const struct mesh *m)
 {
-	uint64_t waiting = m->causal != NULL ? m->causal->pending.bytes : m->group.bytes;
+	uint64_t waiting = m->held.bytes;
 	for (unsigned i = 0; i < m->links; i++)
 		waiting += m->link[i]->inbox.held_bytes;
-	return waiting > 0 || has_recent_pieces(m);
+	return waiting > 0 || has_recent_pieces(m) || m->loading.stage != LOAD_IDLE;
 }
 
 static void shed(struct mesh *m, struct peer_link *l)
@@ -254,7 +259,7 @@ void inbox_step(struct mesh *m)
 		struct peer_link *l = m->link[i];
 		l->inbox.limit_bytes = link_held_bytes_max(m);
 		count_exempt(m, l);
-		if (inbox_is_full(l) && m->group.stage != GROUP_IN_ROUND) {
+		if (inbox_is_full(l) && !intake_is_busy(m)) {
 			shed(m, l);
 			count_exempt(m, l);
 		}

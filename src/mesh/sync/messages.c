@@ -18,6 +18,7 @@
 #include "membership/reach.h"
 #include "sync/causal/cuts.h"
 #include "sync/causal/pending.h"
+#include "sync/prefix/intake.h"
 #include "sync/repair.h"
 
 enum {
@@ -152,8 +153,7 @@ static bool ask_peers(struct mesh *m)
 		if (reach_hears(m, l))
 			are_held &= l->messages.confirmed == number && !causal_queues_messages(l);
 	}
-	return are_held && !causal_defers_messages(m) && m->group.bytes == 0 &&
-	       m->group.stage != GROUP_IN_ROUND;
+	return are_held && !causal_defers_messages(m) && intake_is_idle(m);
 }
 
 /* Returns true once each worker has handled all that it was sent by that time. */
@@ -171,7 +171,7 @@ static bool poll_workers(struct mesh *m, uint64_t since_us)
 static void settle(struct mesh *m)
 {
 	struct messages *own = &m->messages;
-	const struct round *round = m->causal != NULL ? &m->causal->round : NULL;
+	const struct round *round = m->causal != NULL ? &m->round : NULL;
 	const struct cut_log *log = m->consensus != NULL ? &m->consensus->log : NULL;
 	if (own->asked_us == 0)
 		own->asked_us = m->now.mono_us;

@@ -9,7 +9,7 @@
  * the lowest key can always bring all its participants' cursors to its parts.
  *
  * A primary of all keys sends all shards' records up to a cut in one message, so that its replicas
- * can stay prefixes of its history. It says when a message ends elsewhere (whole/parts.c).
+ * can stay prefixes of its history. It says when a message ends elsewhere (prefix/peer_cuts.c).
  *
  * A large transaction is sent in two passes. The first reads its deltas from the backlog in pieces,
  * as the link has room, and leaves the cursor alone. The second is the ordinary one, with stubs in
@@ -23,8 +23,7 @@
 #include "bulkhead/base/scratch.h"
 #include "bulkhead/store/channels.h"
 #include "bulkhead/store/tx.h"
-#include "sync/whole/live_cuts.h"
-#include "sync/whole/parts.h"
+#include "sync/prefix/live_cuts.h"
 #include "transport/channel.h"
 #include "transport/flow.h"
 #include "util/containers.h"
@@ -400,7 +399,7 @@ static bool take_cross_shard(struct batch *b, uint64_t key, uint64_t shards)
 static bool may_split(const struct batch *b, const struct reader *r)
 {
 	return r->head.lsn < r->durable_lsn &&
-	       (!parts_apply(b->m) || r->cursor->position < r->cursor->live);
+	       (!prefix_applies(b->m) || r->cursor->position < r->cursor->live);
 }
 
 /* Returns false if the record at the cursor has to wait. */
@@ -593,7 +592,7 @@ static void review_cursor(struct mesh *m, struct peer_link *l, const struct work
 	if (!is_at_end(c, channel)) {
 		l->push.has_more = true; /* nothing announces an fsync */
 		wake_in(m, max_u64(BATCH_US, elapsed_us(m, c->blocked_us) / 4));
-	} else if (!parts_apply(m) || c->position >= channel->committed) {
+	} else if (!prefix_applies(m) || c->position >= channel->committed) {
 		c->blocked_us = 0;
 	} else if (c->position < m->live_cuts.latest[channel->shard]) {
 		c->blocked_us = 0;
@@ -609,7 +608,7 @@ void push_send(struct mesh *m, struct peer_link *l)
 {
 	struct reader reader[BH_SHARDS_MAX];
 	struct batch b = { .m = m, .link = l, .out = link_out(l), .reader = reader };
-	b.marks_parts = parts_apply(m);
+	b.marks_parts = prefix_applies(m);
 	b.room = max_u64(flow_room(l), BATCH_BYTES_MIN);
 	for (unsigned i = 0; i < m->self.shards; i++) {
 		begin_replay(l, &m->channel[i]);

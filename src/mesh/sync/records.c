@@ -26,16 +26,21 @@ void mesh_file_attach(struct mesh *m)
 		m->causal->rollback.stage = ROLLBACK_SCANNING;
 	else
 		m->spool.stage = SPOOL_SCANNING;
-	if (m->causal == NULL)
-		m->undo.stage = UNDO_SCANNING;
-	m->undo.file.job.file = MESH_FILE_OF_UNDO;
+	m->redo.has_file = true;
+	if (m->causal == NULL && m->members.table.data_state == DATA_LOADING) {
+		m->loading.stage = LOAD_SCANNING;
+		m->integrity.state = DATA_LOADING;
+	}
+	m->redo.file.job.file = MESH_FILE_OF_REDO;
 	/* Nothing has been read. */
-	file_of(m)->job.kind = m->undo.file.job.kind = MESH_FILE_WRITE;
+	file_of(m)->job.kind = m->redo.file.job.kind = MESH_FILE_WRITE;
+	if (m->loading.stage == LOAD_IDLE)
+		records_clear(&m->redo.file);
 }
 
 struct mesh_file_job *mesh_file_take(struct mesh *m)
 {
-	struct rollback_file *f = m->undo.file.state != FILE_IDLE ? &m->undo.file : file_of(m);
+	struct rollback_file *f = m->redo.file.state != FILE_IDLE ? &m->redo.file : file_of(m);
 	if (f->state != FILE_HAS_JOB || file_of(m)->state == FILE_AT_WORK)
 		return NULL;
 	f->state = FILE_AT_WORK;
@@ -44,7 +49,7 @@ struct mesh_file_job *mesh_file_take(struct mesh *m)
 
 void mesh_file_done(struct mesh *m, int error)
 {
-	struct rollback_file *f = m->undo.file.state == FILE_AT_WORK ? &m->undo.file : file_of(m);
+	struct rollback_file *f = m->redo.file.state == FILE_AT_WORK ? &m->redo.file : file_of(m);
 	BH_ASSERT(f->state == FILE_AT_WORK);
 	f->state = FILE_IDLE;
 	if (error != 0)
@@ -99,12 +104,6 @@ void records_clear(struct rollback_file *f)
 	f->end = f->synced = 0;
 	f->error = 0;
 	start_write(f, false);
-}
-
-void records_erase(struct rollback_file *f)
-{
-	records_clear(f);
-	f->job.kind = MESH_FILE_SYNC;
 }
 
 void records_rewind(struct rollback_file *f, uint64_t end)

@@ -18,8 +18,6 @@ void records_append(struct rollback_file *f, struct slice record);
 bool records_sync(struct rollback_file *f);
 /* Starts the job that empties the file. */
 void records_clear(struct rollback_file *f);
-/* Likewise, and durably. */
-void records_erase(struct rollback_file *f);
 /* After a failed write: removes the records from `end` on. */
 void records_rewind(struct rollback_file *f, uint64_t end);
 

@@ -21,10 +21,11 @@
 #include "sync/causal/room.h"
 #include "sync/copy.h"
 #include "sync/diverged/divergence.h"
-#include "sync/inbox.h"
 #include "sync/diverged/terms.h"
+#include "sync/inbox.h"
+#include "sync/prefix/integrity.h"
+#include "sync/prefix/peer_cuts.h"
 #include "sync/spool.h"
-#include "sync/whole/group.h"
 #include "transport/channel.h"
 #include "util/containers.h"
 #include "util/events.h"
@@ -43,7 +44,7 @@ static void finish(struct mesh *m, unsigned p)
 	m->partition[p].repair.stage = REPAIR_NONE;
 	m->partition[p].repair.source = NULL;
 	m->partition[p].repair.attempt = 0;
-	m->partition[p].repair.replaces = false;
+	m->partition[p].repair.replaces = m->partition[p].repair.is_for_file = false;
 	partset_remove(&m->repairing, p);
 }
 
@@ -87,8 +88,11 @@ void repair_pause(struct mesh *m, unsigned p, enum refusal refusal, const struct
 	events_log(m, true, "replication into shard %u is paused and will be retried: %s",
 		   m->partition[p].channel->shard, refusal_text(refusal));
 	/* A copy is far dearer than a delta, so a short lack of memory is waited out. */
-	if (refusal == REFUSAL_MEMORY && r->backoff_us >= RETRY_MAX_US)
-		(void)room_request(m, p);
+	if (refusal != REFUSAL_MEMORY || r->backoff_us < RETRY_MAX_US || room_request(m, p))
+		return;
+	/* The writes that would free the memory may come after the refused one. */
+	for (unsigned other = 0; other < BH_PARTITIONS && prefix_follows(m) && !is_state; other++)
+		repair_skip_backlogs(m, other);
 }
 
 void repair_retry_now(struct mesh *m, unsigned p)
@@ -103,8 +107,7 @@ enum refusal repair_refusal(const struct mesh *m, const struct peer_link *l)
 		if (partset_has(&l->report.behind, p))
 			return m->partition[p].repair.refusal;
 	}
-	return m->undo.lacks_disk && !partset_is_empty(&l->report.behind) ? REFUSAL_DISK
-									  : REFUSAL_NONE;
+	return m->loading.refusal;
 }
 
 static void resume(struct mesh *m, unsigned p)
@@ -187,10 +190,20 @@ void repair_release_deltas(struct mesh *m, unsigned p)
 static void review_hold(struct mesh *m, unsigned p)
 {
 	struct mesh_partition *part = &m->partition[p];
-	bool is_merging = stored_includes(&part->fed, &part->repair.goal) &&
+	bool is_merging = !m->redo.is_open && stored_includes(&part->fed, &part->repair.goal) &&
 			  !stored_includes(&part->applied, &part->repair.goal);
 	if (!is_merging && part->repair.attempt == 0 && !spool_is_merging(m, p))
 		repair_release_deltas(m, p);
+}
+
+void repair_note_filed_copy(struct mesh *m, struct peer_link *l, unsigned p, const struct vector *v)
+{
+	finish(m, p);
+	repair_note_state(m, l, p);
+	stored_set(&m->partition[p].fed, v);
+	partset_remove(&m->divergence.partitions, p);
+	peer_cut_add_copy(&l->cut, p, v);
+	partset_add(&m->releasable, p);
 }
 
 void repair_note_state(struct mesh *m, struct peer_link *l, unsigned p)
@@ -209,8 +222,9 @@ static void feed_state(struct mesh *m, struct peer_link *l, const struct vector 
 {
 	const unsigned p = (uint8_t)state->data[0];
 	struct mesh_partition *part = &m->partition[p];
-	if (!causal_defer(m, WORKER_STATE_PUT, slice_of_buf(state)) &&
-	    !group_defer_state(m, l, slice_of_buf(state)))
+	if (prefix_follows(m))
+		peer_cut_add_copy(&l->cut, p, v);
+	if (!causal_defer(m, WORKER_STATE_PUT, slice_of_buf(state)))
 		channel_put_state(part->channel, state);
 	part->channel->wants_poll = true;
 	stored_join(&part->fed, v);
@@ -221,7 +235,7 @@ static void feed_state(struct mesh *m, struct peer_link *l, const struct vector 
 static void feed_replacement(struct mesh *m, struct peer_link *l, unsigned p, struct buf *state)
 {
 	struct mesh_partition *part = &m->partition[p];
-	group_note_bypass(m, l, p);
+	l->cut.must_ask = true;
 	channel_put_state(part->channel, state);
 	part->channel->wants_poll = true;
 	part->repair.retry_us = m->now.mono_us + TICK_US;
@@ -246,6 +260,9 @@ bool repair_merge_state(struct mesh *m, struct peer_link *l, struct buf *state)
 		finish(m, p);
 	else if (m->consensus != NULL || !channel_has_room(part->channel, OUTPUT_BYTES_MAX))
 		return true;
+	/* It was asked for while this node was torn, and is at no cut with the other partitions. */
+	if (prefix_holds(m) && (replaces || vector_includes(&v, stored_get(&part->fed))))
+		return true;
 	repair_note_state(m, l, p);
 	if (replaces)
 		feed_replacement(m, l, p, state);
@@ -261,7 +278,7 @@ static bool is_responsive(const struct mesh *m, const struct peer_link *l, unsig
 {
 	return elapsed_us(m, l->stream->received_us) < SILENCE_US &&
 	       !report_shard(l, p)->is_stalled &&
-	       (causal_is_source(m, l) || divergence_has(&m->divergence, p)) && !l->parts.may_undo;
+	       (causal_is_source(m, l) || divergence_has(&m->divergence, p)) && !l->cut.is_torn;
 }
 
 /* Returns true if the link's target has writes that will not arrive by themselves. */
@@ -316,9 +333,10 @@ static void start(struct mesh *m, unsigned p, unsigned *states)
 	const struct worker_channel *channel = m->partition[p].channel;
 	struct repair *r = &m->partition[p].repair;
 	if (r->stage != REPAIR_NONE || m->now.mono_us < r->retry_us || room_is_awaited(m, p) ||
-	    spool_is_merging(m, p) || m->undo.stage == UNDO_RESTORING ||
+	    spool_is_merging(m, p) || integrity_blocks(m) ||
 	    !channel_has_room(channel, OUTPUT_BYTES_MAX) ||
-	    (channel->is_polling && elapsed_us(m, channel->polled_us) > 4 * TICK_US))
+	    (channel->is_polling && elapsed_us(m, channel->polled_us) > 4 * TICK_US &&
+	     !(prefix_holds(m) && m->round.stage == ROUND_IDLE)))
 		return;
 	if (m->members.table.rule_change.refuses_writes && !members_are_saved(m))
 		return; /* moved keys must not arrive before the workers refuse writes */
@@ -339,7 +357,7 @@ static void start(struct mesh *m, unsigned p, unsigned *states)
 	} else if (!replaces && unawaited_must_save(m, p)) {
 		m->divergence.must_save_all = true;
 		return;
-	} else if (*states < STATES_IN_FLIGHT_MAX) {
+	} else if (*states < STATES_IN_FLIGHT_MAX && copy_may_begin(m, l, p)) {
 		if (*states == 0 && l->repair.synced == 0 && r->refusal == REFUSAL_NONE &&
 		    !replaces && !is_converted)
 			events_log(m, false,
@@ -440,11 +458,11 @@ void repair_step(struct mesh *m)
 	unsigned states = 0;
 	struct partset lagging = { 0 };
 	m->is_repair_due = false;
-	PARTSET_EACH (p, &m->group.dropped) {
+	PARTSET_EACH (p, &m->intake.dropped) {
 		if (m->partition[p].repair.stage != REPAIR_STATE)
 			repair_cancel(m, p);
 	}
-	m->group.dropped = (struct partset){ 0 };
+	m->intake.dropped = (struct partset){ 0 };
 	PARTSET_EACH (p, &m->paused)
 		review_pause(m, p);
 	PARTSET_EACH (p, &m->holding)

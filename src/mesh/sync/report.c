@@ -19,7 +19,7 @@
 #include "membership/absence.h"
 #include "membership/unawaited.h"
 #include "state/lookup.h"
-#include "sync/causal/rounds.h"
+#include "sync/causal/causal.h"
 #include "sync/repair.h"
 #include "transport/channel.h"
 #include "transport/connection.h"
@@ -93,11 +93,14 @@ void report_send(struct mesh *m, struct peer_link *l)
 			     is_current ? max_u64(clock_ms + 1, m->now.wall_ms) : c->pushed_ms);
 		wire_put_u64(out, channel->membership_hash);
 	}
-	PARTSET_EACH (p, &l->report.changed) {
-		wire_put_u8(out, p);
-		wire_put_vector(out, stored_get(&m->partition[p].applied));
+	/* A node that was empty and is torn has nothing for which an election should wait. */
+	if (!m->integrity.was_empty) {
+		PARTSET_EACH (p, &l->report.changed) {
+			wire_put_u8(out, p);
+			wire_put_vector(out, stored_get(&m->partition[p].applied));
+		}
+		l->report.changed = (struct partset){ 0 };
 	}
-	l->report.changed = (struct partset){ 0 };
 	wire_end_section(out, begin);
 }
 
@@ -317,8 +320,10 @@ void report_watermarks(struct mesh *m, struct worker_channel *channel, uint64_t 
 		channel->received_ms = channel->stable_ms = channel->heard_ms = 0;
 	channel->had_peers = has_peers;
 	channel->watermarks_us = m->now.mono_us;
-	/* A copy that receives no writes must not expire keys or drop metadata. */
-	if (partset_next(&m->ownership.frozen, channel->first) >= channel->end)
+	/* A copy that receives no writes must not expire keys or drop metadata. Nor must one whose
+	 * vectors are those of the redo file. */
+	if (partset_next(&m->ownership.frozen, channel->first) >= channel->end &&
+	    m->loading.stage == LOAD_IDLE)
 		advance_watermarks(m, channel, membership_hash);
 	put_watermarks(m, channel,
 		       FAULT_BREAKS("mesh.stable") ? m->now.wall_ms - STABLE_MARGIN_MS

@@ -17,7 +17,6 @@
 #include "state/lookup.h"
 #include "sync/records.h"
 #include "sync/repair.h"
-#include "sync/whole/group.h"
 #include "transport/channel.h"
 #include "util/events.h"
 
@@ -109,38 +108,9 @@ void spool_append(struct mesh *m, uint64_t id, struct slice bytes, bool is_last)
 		s->stage = SPOOL_SYNCING;
 }
 
-/* Returns true once the diff may be merged. */
-static bool is_permitted(struct mesh *m, struct spool *s)
-{
-	if (s->source != NULL && group_permits_bypass(m, s->source, s->partition, s->asked_us)) {
-		group_note_bypass(m, s->source, s->partition);
-		s->source = NULL;
-	}
-	return s->source == NULL;
-}
-
-void spool_ask_group(struct mesh *m, struct peer_link *l, unsigned p)
-{
-	struct spool *s = &m->spool;
-	if (s->stage != SPOOL_SYNCING || s->partition != p)
-		return;
-	group_expect_bypass(l);
-	s->source = l;
-	s->asked_us = m->now.mono_us;
-	(void)is_permitted(m, s);
-}
-
 void spool_cancel(struct mesh *m)
 {
-	struct spool *s = &m->spool;
-	s->is_cancelled |= s->stage == SPOOL_RECEIVING || s->source != NULL;
-	s->source = NULL;
-}
-
-void spool_close_link(struct mesh *m, const struct peer_link *l)
-{
-	if (m->spool.source == l)
-		spool_cancel(m);
+	m->spool.is_cancelled |= m->spool.stage == SPOOL_RECEIVING;
 }
 
 void spool_start_over(struct mesh *m, unsigned p)
@@ -184,9 +154,7 @@ static void receive(struct mesh *m, struct spool *s)
 		records_clear(&s->file);
 	} else if (fifo_len(&s->unwritten) > 0 || (s->stage == SPOOL_SYNCING && !s->has_end)) {
 		write_record(m, s);
-	} else if (s->source != NULL && s->source->parts.may_undo) {
-		release(m);
-	} else if (s->stage == SPOOL_SYNCING && records_sync(&s->file) && is_permitted(m, s)) {
+	} else if (s->stage == SPOOL_SYNCING && records_sync(&s->file)) {
 		s->stage = SPOOL_MERGING;
 		s->step = SPOOL_STEP_HOLD;
 	} else {

@@ -9,9 +9,7 @@ bool spool_reserve(struct mesh *m, unsigned p);
 bool spool_is_reserved(const struct mesh *m, unsigned p);
 /* Appends to the diff with that id. After the last bytes, the spool goes on without the source. */
 void spool_append(struct mesh *m, uint64_t id, struct slice bytes, bool is_last);
-/* After the last bytes of a peer's diff. The merge waits for group_permits_bypass(). */
-void spool_ask_group(struct mesh *m, struct peer_link *l, unsigned p);
-/* Gives up a diff that is incomplete or waits for that. */
+/* Gives up a diff that is incomplete. */
 void spool_cancel(struct mesh *m);
 /* Discards what has been appended for the partition. */
 void spool_start_over(struct mesh *m, unsigned p);
@@ -28,7 +26,6 @@ bool spool_has_writes(const struct mesh *m);
 void spool_on_answer(struct mesh *m, const struct worker_channel *channel, struct wire *in);
 void spool_on_unfinished(struct mesh *m, const struct worker_channel *channel, struct wire *in);
 void spool_close_channel(struct mesh *m, const struct worker_channel *channel);
-void spool_close_link(struct mesh *m, const struct peer_link *l);
 void spool_step(struct mesh *m);
 void spool_free(struct spool *s);
 

@@ -32,27 +32,15 @@ bool channels_have_reported(const struct mesh *m)
 	return true;
 }
 
-bool channels_have_settled(struct mesh *m, uint64_t since_us, uint64_t *round)
+bool channels_have_answered(struct mesh *m, uint64_t since_us)
 {
-	bool have_answered = true, is_decided = true, is_applied = true, is_alone = false;
+	bool have_answered = true;
 	for (unsigned i = 0; i < m->self.shards; i++) {
 		struct worker_channel *channel = &m->channel[i];
-		bool is_current = channel->is_ready && channel->polled_us >= since_us;
-		channel->wants_poll |= !is_current;
-		have_answered &= is_current && !channel->is_polling;
+		channel->wants_poll |= !channel->is_ready || channel->polled_us < since_us;
+		have_answered &= channel->is_ready && channel->answered_us >= since_us;
 	}
-	if (!have_answered)
-		return false;
-	for (unsigned i = 0; i < m->self.shards; i++) {
-		uint64_t staged = load_acquire(&m->channel[i].page->round.staged);
-		is_decided &= staged == load_acquire(&m->channel[0].page->round.staged);
-		const bool is_in_round = shardpage_is_in_round(m->channel[i].page);
-		is_applied &= !is_in_round;
-		is_alone |= is_in_round && load_acquire(&m->channel[i].page->round.is_alone);
-		*round = max_u64(*round, staged);
-	}
-	wake_in(m, BATCH_US);
-	return !(is_decided || is_alone) || is_applied;
+	return have_answered;
 }
 
 uint64_t channel_durable_lsn(const struct worker_channel *channel)

@@ -16,9 +16,8 @@ uint64_t channel_durable_lsn(const struct worker_channel *channel);
 /* Returns true if what the worker has published so far may leave only once it is durable. */
 bool channel_sends_only_durable(const struct mesh *m, const struct worker_channel *channel);
 bool channels_have_reported(const struct mesh *m);
-/* Returns true once a round that was abandoned before that time has been applied everywhere, or
- * never will be. Raises *round to the highest number that a shard has staged. */
-bool channels_have_settled(struct mesh *m, uint64_t since_us, uint64_t *round);
+/* Returns true once each worker has answered a poll from that time on, and else asks for one. */
+bool channels_have_answered(struct mesh *m, uint64_t since_us);
 /* Returns true while the worker's disk is too far behind for more pieces of a state sync. */
 bool channel_waits_for_disk(const struct mesh *m, struct worker_channel *channel);
 /* Reads a backlog record, and some later ones for backlog_next(), into the channel's `chunk`. Of

@@ -72,6 +72,24 @@ void stored_free(struct stored_vector *s)
 	*s = (struct stored_vector){ 0 };
 }
 
+void vectors_join(struct vectors *v, unsigned p, const struct vector *other)
+{
+	stored_join(&v->of[p], other);
+	partset_add(&v->used, p);
+}
+
+void vectors_remove(struct vectors *v, unsigned p)
+{
+	stored_free(&v->of[p]);
+	partset_remove(&v->used, p);
+}
+
+void vectors_free(struct vectors *v)
+{
+	PARTSET_EACH (p, &v->used)
+		vectors_remove(v, p);
+}
+
 void nodeset_put(struct buf *out, const struct nodeset *set)
 {
 	for (unsigned i = 0; i < sizeof(set->word) / sizeof(*set->word); i++) {

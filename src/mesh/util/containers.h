@@ -40,6 +40,16 @@ void stored_join(struct stored_vector *s, const struct vector *v);
 bool stored_includes(const struct stored_vector *s, const struct stored_vector *other);
 void stored_free(struct stored_vector *s);
 
+/* A vector for each partition. */
+struct vectors {
+	struct partset used;
+	struct stored_vector of[BH_PARTITIONS];
+};
+
+void vectors_join(struct vectors *v, unsigned p, const struct vector *other);
+void vectors_remove(struct vectors *v, unsigned p);
+void vectors_free(struct vectors *v);
+
 struct nodeset {
 	uint64_t word[(NODE_ID_MAX + 1) / 64];
 };

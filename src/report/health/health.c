@@ -388,8 +388,8 @@ static void check_torn(const struct mesh_status *mesh, struct health *h)
 {
 	if (mesh->torn_s_ago != 0 && mesh->torn_s_ago <= HEALTH_EVENT_MS / 1000)
 		health_add(h, HEALTH_DATA_LOST, "",
-			   "this node became primary, and may have half of a transaction whose "
-			   "rest no member could supply");
+			   "this node was forced to become primary, and may lack writes that came "
+			   "before others that it has");
 }
 
 static void check_catch_up(const struct mesh_status *mesh, bool is_current, struct health *h)

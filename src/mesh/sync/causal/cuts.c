@@ -58,7 +58,7 @@ void causal_close_link(struct mesh *m, struct peer_link *l)
 	struct causal *c = m->causal;
 	if (c == NULL)
 		return;
-	if (c->pending.bytes > 0 || (c->round.stage != ROUND_IDLE && c->round.items > 0))
+	if (m->held.bytes > 0 || (m->round.stage != ROUND_IDLE && m->round.items > 0))
 		c->pending.needs_reset |= !has_left_nothing(m, l);
 	fifo_free(&l->cuts->queue);
 	mem_free(l->cuts);
@@ -82,7 +82,7 @@ bool cuts_are_due(const struct mesh *m, const struct peer_link *l)
 
 static void put_cut(const struct mesh *m, struct peer_link *l, bool is_inconsistent)
 {
-	const struct round *round = &m->causal->round;
+	const struct own_cut *own = &m->causal->own;
 	struct link_cuts *cuts = l->cuts;
 	struct buf *out = link_out(l);
 	bool lists_all = cuts->answering != cuts->answered || cuts->has_sent_inconsistent;
@@ -96,7 +96,7 @@ static void put_cut(const struct mesh *m, struct peer_link *l, bool is_inconsist
 	if (lists_all)
 		memset(&cuts->changed, 0xff, sizeof(cuts->changed));
 	PARTSET_EACH (p, &cuts->changed) {
-		const struct vector *v = stored_get(&round->cut[p]);
+		const struct vector *v = stored_get(&own->cut[p]);
 		if (v->count == 0)
 			continue;
 		wire_put_u8(out, p);
@@ -109,9 +109,9 @@ static void put_cut(const struct mesh *m, struct peer_link *l, bool is_inconsist
 
 void cuts_send(struct mesh *m, struct peer_link *l, bool is_inconsistent)
 {
-	const struct round *round = &m->causal->round;
+	const struct own_cut *own = &m->causal->own;
 	struct link_cuts *cuts = l->cuts;
-	partset_join(&cuts->changed, &round->changed);
+	partset_join(&cuts->changed, &own->changed);
 	if (cuts->answering == 0 || !sends_writes_to(m, l) || !link_has_room(l, OUTPUT_BYTES_MAX))
 		return;
 	if (cuts->answering != cuts->answered || is_inconsistent != cuts->has_sent_inconsistent ||
@@ -119,7 +119,7 @@ void cuts_send(struct mesh *m, struct peer_link *l, bool is_inconsistent)
 		put_cut(m, l, is_inconsistent);
 	cuts->changed = (struct partset){ 0 };
 	for (unsigned i = 0; i < m->self.shards; i++)
-		l->push.cursor[i].limit = round->position[i] + 1;
+		l->push.cursor[i].limit = own->position[i] + 1;
 	l->push.has_more = true;
 }
 
@@ -216,15 +216,15 @@ static bool is_reached(struct mesh *m, struct peer_link *l, struct wire in)
 	return true;
 }
 
-static void make_safe(struct pending *pending, struct wire in)
+static void make_safe(struct held *held, struct wire in)
 {
 	while (in.left > 0) {
 		struct vector v;
 		unsigned p = wire_u8(&in);
 		(void)wire_vector(&in, &v);
-		vectors_join(&pending->safe, p, &v);
+		vectors_join(&held->safe, p, &v);
 	}
-	pending->has_news |= pending->bytes > 0;
+	held->has_news |= held->bytes > 0;
 }
 
 /* Returns true if the writes are in the shards, or need no more than a round to get there. */
@@ -235,7 +235,7 @@ static bool is_merged(const struct mesh *m, struct wire in)
 		unsigned p = wire_u8(&in);
 		(void)wire_vector(&in, &v);
 		const struct vector *applied = stored_get(&m->partition[p].applied),
-				    *safe = stored_get(&m->causal->pending.safe.of[p]);
+				    *safe = stored_get(&m->held.safe.of[p]);
 		for (uint64_t i = 0; i < v.count; i++) {
 			if (!vector_covers_span(applied, &v.span[i]) &&
 			    !vector_covers_span(safe, &v.span[i]))
@@ -258,9 +258,9 @@ static bool pass_cut(struct mesh *m, struct peer_link *l, bool is_inconsistent, 
 	if (!is_reached(m, l, in))
 		return false;
 	if (!is_inconsistent) {
-		make_safe(&c->pending, in);
+		make_safe(&m->held, in);
 	} else if (!is_merged(m, in)) {
-		c->gate.wants_flush |= c->pending.bytes > 0;
+		c->gate.wants_flush |= m->held.bytes > 0;
 		return false;
 	}
 	l->cuts->reached = answers;
@@ -281,7 +281,7 @@ void cuts_step(struct mesh *m, struct peer_link *l)
 		if (kind != ENTRY_MESSAGE &&
 		    !pass_cut(m, l, kind == ENTRY_INCONSISTENT_CUT, wire_of(entry)))
 			break;
-		if (kind == ENTRY_MESSAGE && pending->bytes + entry.len <= pending->limit / 2)
+		if (kind == ENTRY_MESSAGE && m->held.bytes + entry.len <= pending->limit / 2)
 			(void)causal_defer(m, WORKER_PUBLISH, entry);
 		cuts->checked = 0;
 		fifo_consume(&cuts->queue, fifo_len(&cuts->queue) - in.left);

@@ -124,7 +124,7 @@ static void look_for_recoveries(struct mesh *m)
 
 bool gate_is_inconsistent(const struct mesh *m)
 {
-	bool is_inconsistent = m->causal->round.closes;
+	bool is_inconsistent = m->causal->own.closes;
 	for (unsigned i = 0; i < m->self.shards; i++)
 		is_inconsistent |= has_new_recovery(m, i);
 	return is_inconsistent;
@@ -133,7 +133,7 @@ bool gate_is_inconsistent(const struct mesh *m)
 void gate_note_round(struct mesh *m)
 {
 	struct gate *gate = &m->causal->gate;
-	gate->is_closed = m->causal->round.closes;
+	gate->is_closed = m->causal->own.closes;
 	gate->has_unanswered_flush = false;
 	for (unsigned p = 0; p < BH_PARTITIONS && gate->is_all_unverified; p++) {
 		const struct vector *v = stored_get(&m->partition[p].applied);
@@ -203,7 +203,7 @@ static bool is_overtaken(const struct mesh *m)
 	const struct cut_log *log = m->consensus != NULL ? &m->consensus->log : NULL;
 	return log != NULL && log->committed > log->held &&
 	       !partset_is_empty(&m->causal->pending.states.used) &&
-	       elapsed_us(m, m->causal->round.begun_us) > SILENCE_US;
+	       elapsed_us(m, m->round.begun_us) > SILENCE_US;
 }
 
 /* Strong mode: a worker is short of memory (room.c). */
@@ -211,7 +211,7 @@ static bool needs_room(const struct mesh *m)
 {
 	return m->consensus != NULL &&
 	       (!partset_is_empty(&m->consensus->log.replacement.crowded) ||
-		(m->causal->gate.wants_flush && m->causal->pending.bytes > 0));
+		(m->causal->gate.wants_flush && m->held.bytes > 0));
 }
 
 /* Returns false, and holds the pending items back, while their partitions are being saved. */
@@ -220,7 +220,7 @@ static bool may_merge_in_place(struct mesh *m)
 	struct pending *pending = &m->causal->pending;
 	if (m->consensus == NULL)
 		return true;
-	struct partset partitions = pending->partitions;
+	struct partset partitions = m->held.partitions;
 	partset_join(&partitions, &m->consensus->log.replacement.crowded);
 	pending->awaits_saving = !rollback_permits(m, &partitions);
 	return !pending->awaits_saving;
@@ -231,10 +231,10 @@ static bool must_flush(const struct mesh *m)
 	const struct causal *c = m->causal;
 	if (needs_room(m))
 		return !c->pending.needs_reset;
-	if (c->pending.bytes == 0 || c->pending.needs_reset)
+	if (m->held.bytes == 0 || c->pending.needs_reset)
 		return false;
-	if (c->pending.bytes > c->pending.limit &&
-	    (c->pending.is_full || !pending_is_ready(c) || c->pending.bytes > ROUND_BYTES_MAX))
+	if (m->held.bytes > c->pending.limit &&
+	    (c->pending.is_full || !pending_is_ready(m) || m->held.bytes > ROUND_BYTES_MAX))
 		return true;
 	if (c->gate.state == MESH_GATE_OPEN)
 		return is_overtaken(m);
@@ -248,10 +248,10 @@ static bool choose_flushed_shards(struct mesh *m)
 	const struct causal *c = m->causal;
 	uint64_t held = 0;
 	for (uint64_t left = c->gate.spared; left != 0; left &= left - 1)
-		held += c->pending.items[__builtin_ctzll(left)].len;
+		held += m->held.items[__builtin_ctzll(left)].len;
 	if (needs_room(m) || c->gate.wants_flush || held > c->pending.limit / 4 * 3)
 		spare_only(m, 0);
-	return c->gate.spared == 0 || held < c->pending.bytes;
+	return c->gate.spared == 0 || held < m->held.bytes;
 }
 
 /* Returns false if it has to wait. */
@@ -281,10 +281,11 @@ static bool flush(struct mesh *m)
 	return true;
 }
 
-static bool is_covered_by_cuts(const struct causal *c)
+static bool is_covered_by_cuts(const struct mesh *m)
 {
+	const struct causal *c = m->causal;
 	PARTSET_EACH (p, &c->gate.unverified.used) {
-		if (!stored_includes(&c->pending.safe.of[p], &c->gate.unverified.of[p]))
+		if (!stored_includes(&m->held.safe.of[p], &c->gate.unverified.of[p]))
 			return false;
 	}
 	return true;
@@ -311,11 +312,11 @@ void gate_step(struct mesh *m)
 	    !c->pending.needs_reset)
 		gate->is_verified = m->consensus != NULL
 					    ? log_can_complete(m)
-					    : is_covered_by_cuts(c) || ask_all_members(m);
+					    : is_covered_by_cuts(m) || ask_all_members(m);
 	gate->is_verified &= gate->spared == 0 || partset_is_empty(&c->pending.states.used);
 	if (m->consensus == NULL) {
 		time_out(m);
-	} else if (gate_closes(m) && pending_is_ready(c)) { /* the next round completes no cut */
+	} else if (gate_closes(m) && pending_is_ready(m)) { /* the next round completes no cut */
 		spare_only(m, 0);
 		(void)may_merge_in_place(m);
 	}
@@ -343,5 +344,5 @@ void causal_describe(const struct mesh *m, struct mesh_status *status)
 			status->gate = MESH_GATE_CLOSED;
 	}
 	status->gate_timeouts = m->causal->gate.timeouts;
-	status->pending_bytes = m->causal->pending.bytes;
+	status->pending_bytes = m->held.bytes;
 }

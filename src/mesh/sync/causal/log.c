@@ -58,7 +58,7 @@ bool log_can_complete(const struct mesh *m)
 	if ((m->consensus->log.accepts_torn && !rollback->is_torn) || rollback->is_restored)
 		return true;
 	for (unsigned p = 0; p < BH_PARTITIONS && is_mergeable(m); p++) {
-		if (!stored_includes(&m->causal->pending.safe.of[p], &m->partition[p].applied))
+		if (!stored_includes(&m->held.safe.of[p], &m->partition[p].applied))
 			return false;
 	}
 	return is_mergeable(m);
@@ -79,7 +79,7 @@ void log_begin_round(struct mesh *m, bool merges)
 	uint64_t index = 0;
 	if (log->is_leading && !log_is_partial(m))
 		index = ++log->made;
-	else if (is_mergeable(m) && !m->causal->round.closes)
+	else if (is_mergeable(m) && !m->causal->own.closes)
 		index = log->reached;
 	log->round_cut = (struct cut_id){ index != 0 ? log->term : 0, index };
 	log->round_leads = log->leads;
@@ -111,7 +111,7 @@ static void keep_base(struct mesh *m)
 {
 	struct buf *base = &m->consensus->log.base;
 	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
-		const struct vector *v = stored_get(&m->causal->round.cut[p]);
+		const struct vector *v = stored_get(&m->causal->own.cut[p]);
 		if (v->count == 0)
 			continue;
 		wire_put_u8(base, p);
@@ -130,7 +130,7 @@ bool log_end_round(struct mesh *m)
 	if (is_held)
 		library_set_note_held(m);
 	if (is_held) /* also for the same cut again: its messages may come in a later round */
-		memcpy(enqueue(&log->uncommitted, cut.index), m->causal->round.position,
+		memcpy(enqueue(&log->uncommitted, cut.index), m->causal->own.position,
 		       m->self.shards * sizeof(uint64_t));
 	if (!is_held || cut.index == log->held)
 		return false;

@@ -1,34 +1,16 @@
-/* Holds the peers' deltas, states and messages until a cut that includes them is reached.
+/* Decides how long causal mode holds the peers' deltas, states and messages (sync/held.c).
  *
- * Invariant: `bytes` is the size of all items. An item reaches a worker in a round, or else it is
- * noted as unverified.
+ * Invariant: an item reaches a worker in a round, or else it is noted as unverified.
  */
 #include "sync/causal/pending.h"
 
 #include "sync/causal/cuts.h"
 #include "sync/causal/log.h"
 #include "sync/causal/replace.h"
+#include "sync/held.h"
 #include "sync/repair.h"
 #include "transport/channel.h"
 #include "util/containers.h"
-
-void vectors_join(struct vectors *v, unsigned p, const struct vector *other)
-{
-	stored_join(&v->of[p], other);
-	partset_add(&v->used, p);
-}
-
-static void vectors_remove(struct vectors *v, unsigned p)
-{
-	stored_free(&v->of[p]);
-	partset_remove(&v->used, p);
-}
-
-void vectors_free(struct vectors *v)
-{
-	PARTSET_EACH (p, &v->used)
-		vectors_remove(v, p);
-}
 
 /* Reads the writes that a delta or a state adds; both have been checked. */
 static void writes_of(unsigned type, struct slice item, struct vector *ret)
@@ -50,9 +32,9 @@ void pending_limit_feeding(struct mesh *m)
 	const struct pending *pending = &m->causal->pending;
 	for (unsigned i = 0; i < m->self.shards; i++) {
 		uint64_t bytes = 0;
-		if (pending->needs_reset || pending->bytes > pending->limit)
+		if (pending->needs_reset || m->held.bytes > pending->limit)
 			bytes = OUTPUT_BYTES_MAX;
-		else if (pending_is_ready(m->causal) && pending->items[i].len >= WINDOW_BYTES)
+		else if (pending_is_ready(m) && m->held.items[i].len >= WINDOW_BYTES)
 			bytes = WINDOW_BYTES;
 		if (bytes < m->channel[i].deferred_bytes)
 			wake_in(m, 0);
@@ -69,7 +51,7 @@ void pending_choose_limit(struct mesh *m)
 	bool is_high = m->consensus != NULL && m->causal->gate.state == MESH_GATE_OPEN &&
 		       !log_is_overtaken(m);
 	for (unsigned i = 0; i < m->self.shards; i++)
-		is_high &= pending->items[i].len <= pool_rule(POOL_CAUSAL_PENDING)->bytes_max;
+		is_high &= m->held.items[i].len <= pool_rule(POOL_CAUSAL_PENDING)->bytes_max;
 	pending->limit = is_high ? pending->high_limit : pending->low_limit;
 }
 
@@ -88,18 +70,13 @@ bool causal_defer(struct mesh *m, enum worker_message type, struct slice item)
 		return false;
 	struct pending *pending = &m->causal->pending;
 	struct worker_channel *channel = m->partition[item.ptr[0]].channel;
-	struct buf *items = &pending->items[channel->shard];
+	struct buf *items = &m->held.items[channel->shard];
 	size_t before = items->len;
-	wire_put_u8(items, type);
-	wire_put_bytes(items, item);
+	held_add(&m->held, channel->shard, type, item);
 	if (type == WORKER_STATE_PUT && m->consensus == NULL && state_is_reference(item))
 		move_to_front(items, before);
-	pending->bytes += items->len - before;
 	if (items->len > pool_rule(POOL_CAUSAL_PENDING)->bytes_max)
 		pending_choose_limit(m);
-	if (type != WORKER_PUBLISH)
-		partset_add(&pending->partitions, item.ptr[0]);
-	pending->has_news |= type == WORKER_PUBLISH || FAULT_BREAKS("causal.cut");
 	if (type == WORKER_STATE_PUT && !FAULT_BREAKS("causal.state")) {
 		struct vector v;
 		writes_of(type, item, &v);
@@ -107,7 +84,7 @@ bool causal_defer(struct mesh *m, enum worker_message type, struct slice item)
 		replace_note_state(m, item.ptr[0]);
 		pending->states_us = m->now.mono_us;
 	}
-	if (pending->bytes > pending->limit)
+	if (m->held.bytes > pending->limit)
 		channel->deferred_bytes = OUTPUT_BYTES_MAX;
 	return true;
 }
@@ -115,7 +92,7 @@ bool causal_defer(struct mesh *m, enum worker_message type, struct slice item)
 bool causal_defers_messages(const struct mesh *m)
 {
 	for (unsigned i = 0; i < m->self.shards && m->causal != NULL; i++) {
-		struct wire in = wire_of(slice_of_buf(&m->causal->pending.items[i]));
+		struct wire in = wire_of(slice_of_buf(&m->held.items[i]));
 		while (in.left > 0) {
 			if (wire_u8(&in) == WORKER_PUBLISH)
 				return true;
@@ -127,45 +104,11 @@ bool causal_defers_messages(const struct mesh *m)
 
 /* A cut may have been reached with the help of a state that is ahead of it, so nothing is ready
  * before a later cut includes that state. */
-bool pending_is_ready(const struct causal *c)
+bool pending_is_ready(const struct mesh *m)
 {
-	return c->pending.has_news && c->pending.bytes > 0 && !c->pending.needs_reset &&
+	const struct causal *c = m->causal;
+	return m->held.has_news && m->held.bytes > 0 && !c->pending.needs_reset &&
 	       !c->pending.awaits_saving && partset_is_empty(&c->pending.states.used);
-}
-
-static bool is_safe(const struct pending *pending, unsigned type, struct slice item)
-{
-	struct wire in = wire_of(item);
-	const struct vector *safe = stored_get(&pending->safe.of[wire_u8(&in)]);
-	return type != WORKER_DELTAS || vector_covers(safe, wire_u64(&in)) ||
-	       FAULT_BREAKS("causal.cut");
-}
-
-uint64_t pending_take(struct causal *c, unsigned shard, struct buf *out)
-{
-	struct buf *items = &c->pending.items[shard];
-	uint64_t count = 0, kept = 0, taken = 0;
-	for (struct wire in = wire_of(slice_of_buf(items)); in.left > 0;) {
-		const uint8_t *begin = in.at;
-		unsigned type = wire_u8(&in);
-		struct slice item = wire_bytes(&in);
-		uint64_t len = (uint64_t)(in.at - begin);
-		if (is_safe(&c->pending, type, item)) {
-			buf_append(out, begin, len);
-			taken += len;
-			count++;
-		} else {
-			memmove(items->data + kept, begin, len);
-			kept += len;
-		}
-	}
-	c->pending.bytes -= taken;
-	items->len = kept;
-	if (c->pending.bytes == 0)
-		c->pending.partitions = (struct partset){ 0 };
-	if (kept == 0 && items->cap > OUTPUT_BYTES_MAX)
-		buf_free(items);
-	return count;
 }
 
 static void drop_items(struct mesh *m, uint64_t spared)
@@ -174,21 +117,17 @@ static void drop_items(struct mesh *m, uint64_t spared)
 	for (unsigned i = 0; i < m->self.shards; i++) {
 		if (spared >> i & 1)
 			continue;
-		pending->bytes -= pending->items[i].len;
-		buf_free(&pending->items[i]);
-		for (unsigned p = m->channel[i].first; p < m->channel[i].end; p++) {
+		held_clear(&m->held, &m->channel[i]);
+		for (unsigned p = m->channel[i].first; p < m->channel[i].end; p++)
 			vectors_remove(&pending->states, p);
-			partset_remove(&pending->partitions, p);
-		}
 	}
-	pending->has_news &= pending->bytes > 0;
 	pending->is_full = false;
 }
 
 void pending_flush(struct mesh *m, uint64_t spared, struct vectors *writes)
 {
 	for (unsigned i = 0; i < m->self.shards; i++) {
-		struct wire in = wire_of(slice_of_buf(&m->causal->pending.items[i]));
+		struct wire in = wire_of(slice_of_buf(&m->held.items[i]));
 		while (in.left > 0 && !(spared >> i & 1)) {
 			unsigned type = wire_u8(&in);
 			struct slice item = wire_bytes(&in);
@@ -211,7 +150,7 @@ void pending_flush(struct mesh *m, uint64_t spared, struct vectors *writes)
 void pending_reset(struct mesh *m)
 {
 	drop_items(m, 0);
-	vectors_free(&m->causal->pending.safe);
+	vectors_free(&m->held.safe);
 	m->causal->pending.needs_reset = false;
 	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
 		struct mesh_partition *part = &m->partition[p];
@@ -230,7 +169,7 @@ void pending_review_states(struct mesh *m)
 {
 	struct pending *pending = &m->causal->pending;
 	PARTSET_EACH (p, &pending->states.used) {
-		if (stored_includes(&pending->safe.of[p], &pending->states.of[p]))
+		if (stored_includes(&m->held.safe.of[p], &pending->states.of[p]))
 			vectors_remove(&pending->states, p);
 	}
 	if (partset_is_empty(&pending->states.used))
@@ -245,7 +184,7 @@ void pending_review_states(struct mesh *m)
 const struct vector *causal_goal(const struct mesh *m, const struct peer_link *l, unsigned p)
 {
 	const struct stored_vector *target = &l->report.target[p].vector;
-	const bool awaits_cut = (m->causal != NULL || m->group.bytes > 0) &&
+	const bool awaits_cut = (m->causal != NULL || prefix_has_writes(m)) &&
 				stored_includes(&m->partition[p].fed, target);
 	return stored_get(awaits_cut ? &l->report.latest[p] : target);
 }

@@ -10,12 +10,8 @@ bool causal_defer(struct mesh *m, enum worker_message type, struct slice item);
 bool causal_defers_messages(const struct mesh *m);
 /* Returns what repair must fetch from the peer: in eventual mode, always the target. */
 const struct vector *causal_goal(const struct mesh *m, const struct peer_link *l, unsigned p);
-void vectors_join(struct vectors *v, unsigned p, const struct vector *other);
-void vectors_free(struct vectors *v);
 /* Returns true if a round would have something to merge. */
-bool pending_is_ready(const struct causal *c);
-/* Moves the shard's safe items to `out`. Returns how many they are. */
-uint64_t pending_take(struct causal *c, unsigned shard, struct buf *out);
+bool pending_is_ready(const struct mesh *m);
 /* Sends the items of all but the `spared` shards to the workers, outside any round, and adds
  * their writes to `writes`. */
 void pending_flush(struct mesh *m, uint64_t spared, struct vectors *writes);

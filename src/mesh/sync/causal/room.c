@@ -56,7 +56,7 @@ void room_vacate(struct mesh *m, unsigned p)
 void room_make(struct mesh *m)
 {
 	struct replacement *r = &m->consensus->log.replacement;
-	BH_ASSERT(m->causal->pending.bytes == 0);
+	BH_ASSERT(m->held.bytes == 0);
 	PARTSET_EACH (p, &r->crowded) {
 		repair_cancel(m, p);
 		repair_retry_now(m, p);

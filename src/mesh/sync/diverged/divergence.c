@@ -8,8 +8,8 @@
  *   3. Repair fetches the primary's copy of each partition, which replaces it (sync/copy.c).
  *   4. Its vectors have shrunk, so it reconnects, like any node that has lost writes.
  *
- * Between the first replacement and the last, the node has partitions of two histories. It counts
- * as torn then, and can roll back (sync/whole/).
+ * Under a sole primary all copies go through the redo file, so the node never shows partitions of
+ * two histories (sync/prefix/).
  *
  * Invariant: a partition is replaced only by a peer's copy for which `saved` has the digest. So
  * every write that leaves the data is in a durable file.
@@ -27,8 +27,6 @@
 #include "sync/diverged/save.h"
 #include "sync/diverged/terms.h"
 #include "sync/repair.h"
-#include "sync/whole/parts.h"
-#include "sync/whole/revertible.h"
 #include "util/events.h"
 
 /* A delta without operations may be on its way to the primary, which still takes it. */
@@ -98,8 +96,7 @@ static uint64_t digest_for(const struct mesh *m, const struct peer_link *l, unsi
 bool divergence_is_source(const struct mesh *m, const struct peer_link *l, unsigned p)
 {
 	return divergence_has(&m->divergence, p) && find_source(m, p) == l &&
-	       (m->divergence.saved[p] == digest_for(m, l, p) || FAULT_BREAKS("diverged.save")) &&
-	       !undo_precedes_replacement(m, p, reported(l, p));
+	       (m->divergence.saved[p] == digest_for(m, l, p) || FAULT_BREAKS("diverged.save"));
 }
 
 bool divergence_awaits_copy(const struct mesh *m)
@@ -180,8 +177,7 @@ static void put_diverged(const struct mesh *m, struct buf *entries, uint64_t *te
 		return;
 	PARTSET_EACH (p, &d->partitions) {
 		const struct peer_link *l = find_source(m, p);
-		if (l == NULL || d->saved[p] == digest_for(m, l, p) ||
-		    undo_precedes_replacement(m, p, reported(l, p)))
+		if (l == NULL || d->saved[p] == digest_for(m, l, p))
 			continue;
 		buf_clear(&history);
 		wire_put_vector(&history, reported(l, p));
@@ -264,12 +260,13 @@ void divergence_note_vector(struct mesh *m, unsigned p, const struct vector *v)
 {
 	struct divergence *d = &m->divergence;
 	struct mesh_partition *part = &m->partition[p];
+	const bool was_fed = !vector_has_diverged(stored_get(&part->fed), v); /* by the redo file */
 	if (!(terms_apply(m) || d->saved[p] != 0) || partset_has(&m->primary.active, p) ||
-	    !vector_has_diverged(stored_get(&part->fed), v))
+	    (was_fed && !vector_has_diverged(stored_get(&part->applied), v)))
 		return;
 	partset_remove(&d->partitions, p);
-	parts_note_replacement(m, p, stored_get(&part->fed), v, &d->partitions);
-	stored_free(&part->fed);
+	if (!was_fed)
+		stored_free(&part->fed);
 	part->own_last = 0;
 	partset_remove(&m->written, p);
 	if (part->repair.replaces)

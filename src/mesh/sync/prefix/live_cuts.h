@@ -1,5 +1,5 @@
-#ifndef BULKHEAD_MESH_SYNC_WHOLE_LIVE_CUTS_H
-#define BULKHEAD_MESH_SYNC_WHOLE_LIVE_CUTS_H
+#ifndef BULKHEAD_MESH_SYNC_PREFIX_LIVE_CUTS_H
+#define BULKHEAD_MESH_SYNC_PREFIX_LIVE_CUTS_H
 
 #include "bulkhead/log/cut.h"
 #include "state/mesh.h"

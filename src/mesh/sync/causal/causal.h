@@ -1,6 +1,6 @@
 /* Functions named causal_* may be called in either mode, and do nothing in eventual mode. */
-#ifndef BULKHEAD_MESH_SYNC_CAUSAL_ROUNDS_H
-#define BULKHEAD_MESH_SYNC_CAUSAL_ROUNDS_H
+#ifndef BULKHEAD_MESH_SYNC_CAUSAL_CAUSAL_H
+#define BULKHEAD_MESH_SYNC_CAUSAL_CAUSAL_H
 
 #include "state/causal.h"
 
@@ -9,7 +9,6 @@ void causal_destroy(struct mesh *m);
 void causal_step(struct mesh *m);
 void causal_on_shard_cut(struct mesh *m, struct worker_channel *channel, uint64_t number,
 			 uint64_t position);
-void causal_on_declined(struct mesh *m, struct wire *in);
 void causal_abandon_round(struct mesh *m);
 void causal_note_refusal(struct mesh *m);
 void causal_note_vector(struct mesh *m, unsigned p);

@@ -3,7 +3,7 @@
  *
  * Invariant: `latest` is a cut and never goes back. The earlier cuts ascend to it.
  */
-#include "sync/whole/live_cuts.h"
+#include "sync/prefix/live_cuts.h"
 
 #include "bulkhead/base/panic.h"
 #include "transport/channel.h"

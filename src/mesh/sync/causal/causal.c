@@ -1,26 +1,19 @@
-/* Runs the rounds of crdt/round.h, one at a time: whenever there is something to merge, a cut to
- * make or a gate to move.
- *
- *   IDLE → RUNNING → IDLE               every worker has answered
- *          RUNNING → ABANDONED → IDLE   one has declined or lost its socket
- *
- * An abandoned round may still be decided, so the next one waits until no worker has it in its
- * socket or left to apply. A new mesh starts in that state, for its predecessor's last round.
- *
- * Invariant: a running round awaits the answer of at least one shard.
+/* Starts a round (sync/rounds.c) whenever causal mode has something to merge, a cut to make or a gate
+ * to move, and passes on the cut that it yields.
  */
-#include "sync/causal/rounds.h"
+#include "sync/causal/causal.h"
 
 #include "bulkhead/base/mem.h"
-#include "bulkhead/crdt/round.h"
 #include "sync/causal/cuts.h"
 #include "sync/causal/gate.h"
 #include "sync/causal/library_set.h"
 #include "sync/causal/log.h"
 #include "sync/causal/pending.h"
 #include "sync/causal/replace.h"
+#include "sync/held.h"
 #include "sync/report.h"
 #include "sync/rollback/rollback.h"
+#include "sync/rounds.h"
 #include "transport/channel.h"
 #include "util/containers.h"
 
@@ -35,7 +28,6 @@ void causal_create(struct mesh *m, const struct mesh_config *config)
 	if (!config->is_causal && !config->is_strong)
 		return;
 	m->causal = mem_calloc(1, sizeof(*m->causal));
-	m->causal->round.stage = ROUND_ABANDONED;
 	struct pending *pending = &m->causal->pending;
 	pending->needs_reset = true;
 	pending->low_limit = memory_share(m, POOL_CAUSAL_PENDING);
@@ -55,16 +47,13 @@ void causal_destroy(struct mesh *m)
 	rollback_free(&c->rollback);
 	vectors_free(&c->gate.unverified);
 	for (unsigned p = 0; p < BH_PARTITIONS; p++)
-		stored_free(&c->round.cut[p]);
+		stored_free(&c->own.cut[p]);
 	mem_free(c);
 }
 
 void causal_abandon_round(struct mesh *m)
 {
-	if (m->causal == NULL)
-		return;
-	m->causal->round.stage = ROUND_ABANDONED;
-	m->causal->round.since_us = m->now.mono_us + 1;
+	rounds_abandon(&m->round, m->now.mono_us);
 	m->causal->pending.needs_reset = true;
 }
 
@@ -77,7 +66,7 @@ void causal_note_refusal(struct mesh *m)
 void causal_note_vector(struct mesh *m, unsigned p)
 {
 	if (m->causal != NULL)
-		partset_add(&m->causal->round.stale, p);
+		partset_add(&m->causal->own.stale, p);
 }
 
 bool causal_has_leftovers(const struct mesh *m)
@@ -87,8 +76,8 @@ bool causal_has_leftovers(const struct mesh *m)
 
 bool causal_is_stalled(const struct mesh *m)
 {
-	return m->causal != NULL && m->causal->round.stage != ROUND_IDLE &&
-	       m->now.mono_us > m->causal->round.begun_us + stall_limit_us(m);
+	return m->causal != NULL && m->round.stage != ROUND_IDLE &&
+	       m->now.mono_us > m->round.begun_us + stall_limit_us(m);
 }
 
 /* ---- the end of a round ---- */
@@ -97,11 +86,10 @@ static void complete(struct mesh *m)
 {
 	struct causal *c = m->causal;
 	bool is_inconsistent = gate_is_inconsistent(m);
-	c->round.stage = ROUND_IDLE;
 	bool is_cut = m->consensus == NULL || log_end_round(m);
 	for (unsigned i = 0; i < m->links && is_cut; i++)
 		cuts_send(m, m->link[i], is_inconsistent);
-	c->round.changed = (struct partset){ 0 };
+	c->own.changed = (struct partset){ 0 };
 	gate_note_round(m);
 	if (c->pending.needs_reset)
 		pending_reset(m);
@@ -110,17 +98,16 @@ static void complete(struct mesh *m)
 void causal_on_shard_cut(struct mesh *m, struct worker_channel *channel, uint64_t number,
 			 uint64_t position)
 {
-	struct round *round = &m->causal->round;
-	if (round->stage != ROUND_RUNNING || number != round->number)
+	struct own_cut *own = &m->causal->own;
+	if (!rounds_note_answer(&m->round, channel->shard, number))
 		return;
-	PARTSET_RANGE (p, &round->stale, channel->first, channel->end) {
-		stored_set(&round->cut[p], stored_get(&m->partition[p].applied));
-		partset_remove(&round->stale, p);
-		partset_add(&round->changed, p);
+	PARTSET_RANGE (p, &own->stale, channel->first, channel->end) {
+		stored_set(&own->cut[p], stored_get(&m->partition[p].applied));
+		partset_remove(&own->stale, p);
+		partset_add(&own->changed, p);
 	}
-	round->position[channel->shard] = position;
-	round->unanswered &= ~(1ull << channel->shard);
-	if (round->unanswered == 0)
+	own->position[channel->shard] = position;
+	if (m->round.stage == ROUND_IDLE)
 		complete(m);
 }
 
@@ -130,32 +117,25 @@ void causal_on_shard_cut(struct mesh *m, struct worker_channel *channel, uint64_
 bool causal_send_final_cut(struct mesh *m)
 {
 	struct causal *c = m->causal;
-	struct round *round = &c->round;
-	if (round->stage != ROUND_ABANDONED || !c->gate.has_looked ||
+	struct own_cut *own = &c->own;
+	if (m->round.stage != ROUND_ABANDONED || !c->gate.has_looked ||
 	    c->gate.state != MESH_GATE_OPEN || gate_is_inconsistent(m))
 		return false;
 	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
 		const struct vector *fed = stored_get(&m->partition[p].fed);
-		stored_join(&round->cut[p], stored_get(&m->partition[p].applied));
-		stored_join(&round->cut[p], stored_get(&c->pending.safe.of[p]));
+		stored_join(&own->cut[p], stored_get(&m->partition[p].applied));
+		stored_join(&own->cut[p], stored_get(&m->held.safe.of[p]));
 		for (const struct span *s = fed->span; s < fed->span + fed->count; s++) {
 			if (span_covers(s, m->partition[p].own_last))
-				stored_add(&round->cut[p], s);
+				stored_add(&own->cut[p], s);
 		}
 	}
-	round->stale = round->changed = partset_all();
+	own->stale = own->changed = partset_all();
 	for (unsigned i = 0; i < m->self.shards; i++)
-		round->position[i] = m->channel[i].scanned;
+		own->position[i] = m->channel[i].scanned;
 	for (unsigned i = 0; i < m->links; i++)
 		cuts_send(m, m->link[i], false);
 	return true;
-}
-
-void causal_on_declined(struct mesh *m, struct wire *in)
-{
-	uint64_t number = wire_u64(in);
-	if (number == m->causal->round.number)
-		causal_abandon_round(m);
 }
 
 /* ---- the start of a round ---- */
@@ -164,7 +144,7 @@ static bool has_new_records(const struct mesh *m)
 {
 	bool makes_cuts = m->consensus != NULL ? m->consensus->log.is_leading : m->links > 0;
 	for (unsigned i = 0; i < m->self.shards && makes_cuts; i++) {
-		if (m->channel[i].committed > m->causal->round.position[i])
+		if (m->channel[i].committed > m->causal->own.position[i])
 			return true;
 	}
 	return false;
@@ -174,58 +154,50 @@ static bool is_wanted(const struct mesh *m)
 {
 	const struct causal *c = m->causal;
 	bool is_cut_due = m->consensus != NULL ? log_wants_round(m)
-					       : m->links > 0 && !partset_is_empty(&c->round.stale);
+					       : m->links > 0 && !partset_is_empty(&c->own.stale);
 	for (unsigned i = 0; i < m->links; i++)
 		is_cut_due |= cuts_are_due(m, m->link[i]);
-	return is_cut_due || c->pending.needs_reset || pending_is_ready(c) || gate_wants_round(m) ||
+	return is_cut_due || c->pending.needs_reset || pending_is_ready(m) || gate_wants_round(m) ||
 	       has_new_records(m);
 }
 
 static void start(struct mesh *m)
 {
 	struct causal *c = m->causal;
-	struct round *round = &c->round;
-	const bool merges = pending_is_ready(c);
-	round->stage = ROUND_RUNNING;
-	round->number++;
-	round->begun_us = m->now.mono_us;
-	round->unanswered = 0;
-	round->closes = gate_closes(m);
-	round->items = 0;
+	struct round *round = &m->round;
+	struct own_cut *own = &c->own;
+	const bool merges = pending_is_ready(m);
+	rounds_begin(round, all_shards(m), m->now.mono_us);
+	own->closes = gate_closes(m);
 	const struct cut_log *log = m->consensus != NULL ? &m->consensus->log : NULL;
 	if (log != NULL)
 		log_begin_round(m, merges);
 	for (unsigned i = 0; i < m->self.shards; i++) {
-		struct buf *fields = &m->channel[i].chunk;
-		round->unanswered |= 1ull << i;
-		buf_clear(fields);
-		round_put_head(fields,
-			       &(struct round_head){
-				       .number = round->number,
-				       .verifies = c->gate.recoveries[i],
-				       .closes = round->closes && !(c->gate.spared >> i & 1),
-				       .cut = log != NULL ? log->round_cut : (struct cut_id){ 0 },
-				       .leads = log != NULL ? log->round_leads : 0 });
-		round->items += merges ? pending_take(c, i, fields) : 0;
+		const struct round_head head = {
+			.verifies = c->gate.recoveries[i],
+			.closes = own->closes && !(c->gate.spared >> i & 1),
+			.cut = log != NULL ? log->round_cut : (struct cut_id){ 0 },
+			.leads = log != NULL ? log->round_leads : 0,
+		};
+		struct buf *fields = rounds_open_message(round, &m->channel[i], head);
+		round->items += merges ? held_take(&m->held, &m->channel[i], true, fields) : 0;
 		if (log != NULL)
 			library_set_stage(m, fields);
-		channel_put(&m->channel[i], WORKER_ROUND, slice_of_buf(fields));
-		if (fields->cap > OUTPUT_BYTES_MAX)
-			buf_free(fields);
+		rounds_send_message(&m->channel[i]);
 	}
-	c->pending.has_news &= !merges;
-	c->pending.is_full = c->pending.bytes > c->pending.limit;
+	m->held.has_news &= !merges;
+	c->pending.is_full = m->held.bytes > c->pending.limit;
 	for (unsigned i = 0; i < m->links; i++)
 		m->link[i]->cuts->answering = m->link[i]->cuts->asked;
-	round->due_us = m->now.mono_us + (uint64_t)m->links * US_PER_LINK +
+	own->due_us = m->now.mono_us + (uint64_t)m->links * US_PER_LINK +
 			min_u64(ROUND_MIN_US + round->items * US_PER_ITEM, ROUND_MAX_US);
 }
 
 static uint64_t next_round_us(const struct mesh *m)
 {
-	const struct round *round = &m->causal->round;
+	const struct round *round = &m->round;
 	if (m->consensus == NULL)
-		return round->due_us;
+		return m->causal->own.due_us;
 	const struct cut_log *log = &m->consensus->log;
 	return log->is_leading && log->committed < log->held ? round->begun_us + UNCOMMITTED_US : 0;
 }
@@ -234,7 +206,7 @@ static uint64_t next_round_us(const struct mesh *m)
 static bool is_due(struct mesh *m)
 {
 	uint64_t due_us = max_u64(next_round_us(m), m->now.mono_us);
-	for (unsigned i = 0; i < m->self.shards && pending_is_ready(m->causal); i++) {
+	for (unsigned i = 0; i < m->self.shards && pending_is_ready(m); i++) {
 		if (m->channel[i].deferred_bytes >= WINDOW_BYTES)
 			return true;
 	}
@@ -245,7 +217,7 @@ static bool is_due(struct mesh *m)
 
 bool causal_awaits_writes(struct mesh *m)
 {
-	return m->consensus->log.is_leading && m->causal->round.stage == ROUND_IDLE && is_due(m);
+	return m->consensus->log.is_leading && m->round.stage == ROUND_IDLE && is_due(m);
 }
 
 static void plan_catching_up(struct mesh *m)
@@ -270,10 +242,8 @@ void causal_step(struct mesh *m)
 		cuts_step(m, m->link[i]);
 	pending_review_states(m);
 	pending_choose_limit(m);
-	if (c->round.stage == ROUND_ABANDONED &&
-	    channels_have_settled(m, c->round.since_us, &c->round.number))
-		c->round.stage = ROUND_IDLE;
-	if (c->round.stage == ROUND_IDLE) {
+	(void)rounds_settle(m);
+	if (m->round.stage == ROUND_IDLE) {
 		gate_step(m);
 		if (m->consensus != NULL && !m->consensus->log.replacement.is_planned)
 			plan_catching_up(m);

@@ -1,0 +1,15 @@
+#ifndef BULKHEAD_MESH_SYNC_PREFIX_INTEGRITY_H
+#define BULKHEAD_MESH_SYNC_PREFIX_INTEGRITY_H
+
+#include "state/mesh.h"
+
+void integrity_set(struct mesh *m, enum data_state state);
+/* Returns false while the member file lacks the last change of the member table. */
+bool integrity_is_recorded(const struct mesh *m);
+/* Returns true while no write may reach a worker, and none is held. */
+bool integrity_blocks(const struct mesh *m);
+/* Returns the partitions whose data may not be that of the node's vectors, or of a cut. */
+struct partset integrity_unsound(const struct mesh *m);
+void integrity_step(struct mesh *m);
+
+#endif

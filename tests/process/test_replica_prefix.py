@@ -1,0 +1,137 @@
+"""A replica of a sole primary is a prefix of its history, whatever fails."""
+import os
+import re
+import shutil
+import signal
+
+import pytest
+
+from harness import await_event, seeded
+from power import Disk
+from support.failover import ask, call, connection, primary_of, try_call
+from support.health import condition_details
+from support.unsent_writes import confirm, converged, files, read, run, values
+
+
+def test_a_replica_shows_no_part_of_a_transaction(make_mesh):
+    mesh = make_mesh([2, 2], writers="primary")
+    primary = primary_of(mesh)
+    replica, = (node for node in mesh if node is not primary)
+    keys = [f"k{i}" for i in range(8)]  # on all shards
+    with connection(primary.port) as writer, connection(replica.port) as reader:
+        for round_ in range(100):
+            assert ask(writer, "MSET", *(word for key in keys for word in (key, round_))) == "OK"
+            while (found := set(ask(reader, "MGET", *keys))) != {str(round_)}:
+                assert len(found) == 1
+
+
+def test_a_replica_shows_no_write_before_an_earlier_one(make_mesh):
+    mesh = make_mesh([2, 3], writers="primary")
+    primary = primary_of(mesh)
+    replica, = (node for node in mesh if node is not primary)
+    keys = [f"k{i}" for i in range(8)]  # on all shards
+    with connection(primary.port) as writer, connection(replica.port) as reader:
+        for round_ in range(1, 60):
+            writer.send_packed_command(writer.pack_commands([("INCR", key) for key in keys]))
+            while (found := [int(ask(reader, "GET", key) or 0) for key in reversed(keys)]) != [round_] * len(keys):
+                assert found == sorted(found)
+            assert [writer.read_response() for _ in keys] == [round_] * len(keys)
+
+
+def test_a_power_failure_leaves_a_replica_no_part(make_mesh):
+    """Each of its shards keeps another amount of the WAL that was not synced."""
+    mesh = make_mesh([4, 4], start=False, writers="primary", failover_quorum=1, consistency_wait=1)
+    disks = {node: Disk(node.directory, seeded(), keeps=0.9) for node in mesh}
+    for node in mesh:
+        node.environment = disks[node].environment
+    primary = primary_of(mesh.start())
+    replica, = (node for node in mesh if node is not primary)
+    keys = [primary.keys_on(shard, 1)[0] for shard in range(4)]
+    await_event("the replica holds its partitions", lambda: "has caught up" in replica.log(), every=0.05)
+    with connection(primary.port) as link:
+        for round_ in range(30):
+            assert ask(link, "MSET", *(word for key in keys for word in (key, round_))) == "OK"
+            assert ask(link, "WAIT", 1, 60000) == 1 if round_ else ask(link, "WAITAOF", 1, 1, 60000) == [1, 1]
+    replica.crash()
+    primary.crash()
+    disks[replica].fail()
+    replica.start()
+    await_event("it leads", lambda: try_call(replica, "SET", "last", 1) == "OK", every=0.05)
+    assert len(set(call(replica, "MGET", *keys))) == 1
+
+
+def test_a_search_on_a_replica_shows_no_part_of_a_transaction(make_mesh):
+    mesh = make_mesh([2, 2], writers="primary")
+    primary = primary_of(mesh)
+    replica, = (node for node in mesh if node is not primary)
+    run(primary, ("FT.CREATE", "i", "PREFIX", 1, "k", "SCHEMA", "round", "NUMERIC"))
+    confirm(primary, 1)
+    with connection(replica.port) as reader:
+        for round_ in range(30):
+            run(primary, [("HSET", f"k{i}", "round", round_) for i in range(8)])  # on all shards
+            while (found := ask(reader, "FT.SEARCH", "i", f"@round:[{round_} {round_}]", "LIMIT", 0, 0)) != [8]:
+                assert found == [0]
+
+
+def crash_in_a_load(make_mesh):
+    """Returns a replica that has died with one of two copies loaded, its dead primary, and the keys."""
+    mesh = make_mesh([2, 2], relayed=True, writers="primary", failover_quorum=1, appendfsync="always", consistency_wait=1,
+                     worker_stall_ms=600000, peer_backlog_size="1mb")
+    primary = primary_of(mesh)
+    replica, = (node for node in mesh if node is not primary)
+    near, far = primary.keys_on(0, 1)[0], primary.keys_on(1, 1)[0]
+    run(primary, ("SET", near, 0), ("SET", far, 0))
+    confirm(primary, 1)
+    run(replica, ("CONFIG", "SET", "replica-priority", 0))
+    mesh.partition([primary], [replica])
+    await_event("the link is down", lambda: "no_primary" in condition_details(replica), every=0.05)
+    os.kill(replica.pid("worker", 1), signal.SIGSTOP)
+    run(primary, *[("SET", near, "x" * 100000)] * 12, ("MSET", near, 1, far, 1))  # more than the backlog holds
+    mesh.heal()
+    await_event("it loads", lambda: "loading the copies" in replica.log(), every=0.05)
+    for words in ("GET", near), ("MGET", near, far), ("EVAL", "return redis.call('GET', ARGV[1])", 0, near), ("DBSIZE",), ("FT.SEARCH", "i", "*"):
+        assert read(replica, *words) == "LOADING", words
+    await_event("health reports it", lambda: "catching_up" in condition_details(replica), every=0.05)
+    replica.crash()
+    primary.crash()
+    return replica, primary, (near, far)
+
+
+def test_a_replica_finishes_a_load_without_its_primary(make_mesh):
+    replica, _, keys = crash_in_a_load(make_mesh)
+    run(replica.start(), ("CONFIG", "SET", "replica-priority", 100))
+    await_event("it leads", lambda: try_call(replica, "SET", "last", 1) == "OK", every=0.05)
+    assert call(replica, "MGET", *keys) == ["1", "1"] and "data_lost" not in condition_details(replica)
+    await_event("the file is emptied", lambda: (replica.directory / "bulkhead.redo").stat().st_size == 0, every=0.05)
+
+
+def tear(make_mesh):
+    replica, primary, keys = crash_in_a_load(make_mesh)
+    (replica.directory / "bulkhead.redo").unlink()
+    run(replica.start(), ("CONFIG", "SET", "replica-priority", 100))
+    await_event("it knows that it is torn", lambda: "lacks writes that came before" in replica.cluster_status().get("primary", {}).get("obstacle", ""), every=0.05)
+    assert read(replica, "GET", keys[0]) == "LOADING"
+    return replica, primary, keys
+
+
+@pytest.mark.parametrize("former_primary", ["down", "forgotten", "empty"])
+def test_a_torn_replica_leads_only_by_force(make_mesh, former_primary):
+    replica, primary, keys = tear(make_mesh)
+    if former_primary == "empty":
+        shutil.rmtree(primary.directory / "wal")
+        primary.start()
+        await_event("it hears all members", lambda: replica.cluster_status()["primary"]["members_heard"] == 2, every=0.05)
+    if former_primary == "forgotten":
+        replica.ctl("cluster", "forget", str(primary.node_id), "--force", "--accept-data-loss")
+    assert try_call(replica, "SET", "early", 1) != "OK"
+    advice = await_event("health advises", lambda: re.search(r"lacks writes.*run (cluster .*--force)", condition_details(replica).get("no_primary", "")), every=0.05)
+    replica.ctl(*advice[1].split())
+    await_event("health reports it", lambda: "data_lost" in condition_details(replica), every=0.05)
+    assert call(replica, "SET", "late", 1) == "OK" and call(replica, "MGET", *keys) == ["1", "0"]
+
+
+def test_a_torn_replica_takes_the_rest_from_its_primary(make_mesh):
+    replica, primary, keys = tear(make_mesh)
+    mesh = [primary.start(), replica]
+    assert values(converged(mesh, primary_of(mesh))) == dict.fromkeys(keys, b"1")
+    assert not any("data_lost" in condition_details(node) or files(node) for node in mesh)
