@@ -6,7 +6,6 @@
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/gate.h"
 #include "copy/receiver.h"
-#include "copy/replacement.h"
 #include "library_set.h"
 #include "merge/record.h"
 #include "merge/transact.h"
@@ -118,12 +117,6 @@ enum refusal cut_apply(struct replica *r, struct cut_round *round)
 	struct shardpage *page = r->sh->page;
 	if (page->round.logged == page->round.staged)
 		return REFUSAL_NONE;
-	for (struct wire in = wire_of(round->items); in.left > 0;) {
-		const unsigned type = wire_u8(&in);
-		const struct slice item = wire_bytes(&in);
-		if (type == WORKER_STATE_PUT && r->config.is_strong)
-			replacement_prepare(r, item);
-	}
 	round->type = WORKER_DELTAS;
 	round->partition = r->first;
 	const enum refusal refusal = replica_transact(r, merge_and_log, round);

@@ -122,7 +122,6 @@ struct replica {
 	struct source *sources[PARTITION_COPIES_MAX];
 	struct receiver *receivers[BH_PARTITIONS];
 	uint64_t staged_bytes[BH_PARTITIONS]; /* by which each copy has made the data grow */
-	uint64_t copy_source;                 /* of the last WORKER_COPY_SOURCE */
 	bool has_leftovers; /* a partition without a receiver may have staged data */
 	struct drop_permit *permits[BH_PARTITIONS]; /* merge/drop.h */
 	struct comparison *comparisons[BH_PARTITIONS];

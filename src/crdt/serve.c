@@ -183,10 +183,6 @@ static bool serve_copy(struct replica *r, unsigned type, struct wire *in, enum r
 		serve_copy_get(r, in, out);
 	else if (type == WORKER_COPY_END)
 		source_serve_end(r, in);
-	else if (type == WORKER_COPY_SOURCE)
-		receiver_serve_source(r, in);
-	else if (type == WORKER_VACATE)
-		replacement_serve_vacate(r, in);
 	else if (type == WORKER_LOAD_DROP)
 		serve_load_drop(r, in, out);
 	else if (type == WORKER_LOAD_PIECE)

@@ -73,7 +73,6 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/sync/causal/log.c \
 	src/mesh/sync/causal/pending.c \
 	src/mesh/sync/causal/replace.c \
-	src/mesh/sync/causal/room.c \
 	src/mesh/sync/causal/causal.c \
 	src/mesh/sync/copy.c \
 	src/mesh/sync/culprits.c \
@@ -100,9 +99,6 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/sync/records.c \
 	src/mesh/sync/repair.c \
 	src/mesh/sync/report.c \
-	src/mesh/sync/rollback/restore.c \
-	src/mesh/sync/rollback/rollback.c \
-	src/mesh/sync/rollback/save.c \
 	src/mesh/sync/rounds.c \
 	src/mesh/sync/spool.c \
 	src/mesh/sync/subscribers.c \

@@ -14,7 +14,6 @@
 #include "membership/members.h"
 #include "membership/reach.h"
 #include "sync/causal/log.h"
-#include "sync/rollback/rollback.h"
 
 enum {
 	ELECTION_MS = 30000,
@@ -46,7 +45,8 @@ static unsigned find_better(const struct mesh *m)
 
 static bool is_torn(const struct mesh *m)
 {
-	return log_is_partial(m) && !rollback_is_possible(m);
+	return log_is_partial(m) &&
+	       (m->loading.stage == LOAD_IDLE || m->loading.refusal != REFUSAL_NONE);
 }
 
 static void describe_loss(const struct mesh *m, struct buf *out)
@@ -114,7 +114,7 @@ enum mesh_result recover_run(struct mesh *m, const struct mesh_command *c)
 	if (!c->is_first)
 		return watch(m, c);
 	if (elapsed_us(m, m->created_us) < PEER_DOWN_US || !m->consensus->log.is_known ||
-	    m->causal->rollback.stage == ROLLBACK_SCANNING)
+	    (m->loading.stage != LOAD_IDLE && !is_torn(m)))
 		return MESH_NOT_STARTED; /* too early to tell */
 	if (vote_state_of(m)->voters.term == 0 || member_is_removed(members_self(m)))
 		return command_fail(c, "this node belongs to no cluster that has had a primary");

@@ -35,7 +35,6 @@
 #include "sync/push.h"
 #include "sync/repair.h"
 #include "sync/report.h"
-#include "sync/rollback/rollback.h"
 #include "sync/spool.h"
 #include "sync/subscribers.h"
 #include "sync/transfer.h"
@@ -71,7 +70,6 @@ void shard_view_detach(struct mesh *m, struct worker_channel *channel)
 		repair_cancel(m, p);
 	abandon_round(m);
 	load_close_channel(&m->loading);
-	rollback_close_channel(m, channel);
 	spool_close_channel(m, channel);
 	libraries_close_channel(m, channel);
 	subscribers_close_channel(m, channel);
@@ -229,7 +227,10 @@ void shard_view_follow_load(struct mesh *m)
 		if (m->partition[p].channel->has_reported)
 			note_vector(m, p, load_vector(load, p));
 	}
-	if (load->has_failed && !partset_is_empty(&load->changed))
+	m->intake.must_drop |= load->has_failed && m->consensus == NULL;
+	if (load->has_failed && m->consensus != NULL)
+		replace_note_loss(m);
+	else if (load->has_failed && !partset_is_empty(&load->changed))
 		catch_up_after_loss(m, m->partition[partset_next(&load->changed, 0)].channel->shard,
 				    "could not load the primary's writes");
 	load->changed = (struct partset){ 0 };
@@ -372,8 +373,6 @@ static void on_refused(struct mesh *m, struct worker_channel *channel, struct wi
 static void on_sync_message(struct mesh *m, struct worker_channel *channel, unsigned type,
 			    struct wire *in)
 {
-	if ((type == WORKER_PIECE || type == WORKER_COPY_STATUS) && rollback_on_answer(m, type, in))
-		return;
 	const bool is_dump =
 		type == WORKER_STATE || type == WORKER_PIECE || type == WORKER_DIFF_ANSWER;
 	if (is_dump)

@@ -23,8 +23,8 @@ def write_keys(node, count, fill):
 def await_repaired(nodes):
     await_reply(nodes, "OK", "SET", "key", "again")
     await_reply(nodes, len(nodes) - 1, "WAIT", len(nodes) - 1, 1000)
-    await_event("the rollback files are empty",
-                lambda: all((node.directory / "bulkhead.rollback").stat().st_size == 0 for node in nodes))
+    await_event("the redo files are empty",
+                lambda: all((node.directory / "bulkhead.redo").stat().st_size == 0 for node in nodes))
 
 
 def test_a_write_that_is_larger_than_the_backlog_is_confirmed(make_mesh):
@@ -118,7 +118,7 @@ def test_gossip_returns_the_buffers_of_large_writes(make_mesh):
 
 
 @pytest.mark.parametrize("restarts", [False, True])
-def test_replicas_return_to_their_last_cut_when_the_primary_dies(make_mesh, restarts):
+def test_replicas_keep_their_last_cut_when_the_primary_dies(make_mesh, restarts):
     mesh = start_with_key(make_mesh, (2, 2, 1), relayed=True, relay=MeteredRelay, enable_debug_command="yes", **TIGHT_STRONG)
     primary = fill_queue(mesh)
     primary.redis.execute_command("DEBUG", "DELTA-BYTES", "1mb")
@@ -128,7 +128,7 @@ def test_replicas_return_to_their_last_cut_when_the_primary_dies(make_mesh, rest
         there.recorded = back.recorded = bytearray()
     with primary.connect() as s:
         s.sendall(resp("RPUSH", "jobs", "x" * 5 * MIB))
-        await_event("both have dropped the queue and copied a part", lambda: all(there.mode == "silent" for there, _ in links))
+        await_event("both have copied a part of the queue", lambda: all(there.mode == "silent" for there, _ in links))
         primary.crash()
     if restarts:
         for node in replicas:
@@ -136,7 +136,6 @@ def test_replicas_return_to_their_last_cut_when_the_primary_dies(make_mesh, rest
         for node in replicas:
             node.start()
     await_repaired(replicas)
-    assert any("returning to cut" in node.log() for node in replicas)
     assert [int(job) for job in primary_of(replicas).redis.lrange("jobs", -5000, -1)] == list(range(STRONG_JOBS - 5000, STRONG_JOBS))
     await_reply(replicas, STRONG_JOBS, "LLEN", "jobs")
 

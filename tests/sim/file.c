@@ -92,7 +92,7 @@ size_t file_redo_bytes(const struct node *n)
 
 struct buf *file_bytes(struct node *n)
 {
-	return &files[n->index][MESH_FILE_OF_SYNC].bytes;
+	return &files[n->index][sim.is_strong ? MESH_FILE_OF_REDO : MESH_FILE_OF_SYNC].bytes;
 }
 
 void file_limit_size(struct node *n, size_t bytes)

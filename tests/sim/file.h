@@ -1,4 +1,4 @@
-/* Each node's rollback file (bulkhead/mesh/file.h). */
+/* Each node's files (bulkhead/mesh/file.h). */
 #ifndef BULKHEAD_TESTS_SIM_FILE_H
 #define BULKHEAD_TESTS_SIM_FILE_H
 

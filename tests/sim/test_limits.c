@@ -277,7 +277,7 @@ START_TEST(test_limits_the_primary_dies_during_a_write_larger_than_a_delta)
 }
 END_TEST
 
-/* ---- the rollback file ---- */
+/* ---- the redo file ---- */
 
 static bool are_replicas_partial(void)
 {
@@ -294,18 +294,22 @@ static void write_a_large_cut(void)
 			       i, ITEM_BYTES);
 }
 
-/* Runs until neither replica has complete data. */
+/* Runs until both replicas load it. */
 static void begin_a_large_cut(void)
 {
 	write_a_large_cut();
+	for (unsigned i = 1; i < sim.nodes; i++) {
+		EACH_WORKER (w, &sim.node[i])
+			w->bytes_per_s = 2 << 20;
+	}
 	for (unsigned ms = 0; !are_replicas_partial(); ms++) {
-		sim_require(ms < 10000, "the cut is merged beside the old data");
+		sim_require(ms < 10000, "the replicas load no file");
 		sim_run(MS);
 	}
 }
 
-/* The replicas' processes die at random points of saving, merging and restoring. */
-START_TEST(test_limits_the_primary_dies_while_all_replicas_merge_in_place)
+/* The replicas' processes die at random points of the load. */
+START_TEST(test_limits_the_primary_dies_while_all_replicas_load)
 {
 	const uint64_t first = sim_option("FIRST", 0),
 		       count = sim_option("ROUNDS", test_is_long() ? 300 / SLOWDOWN : 6);
@@ -330,9 +334,9 @@ END_TEST
 START_TEST(test_limits_every_node_says_that_replies_wait)
 {
 	start_strong(ONE_QUEUE);
-	begin_a_large_cut();
+	write_a_large_cut();
 	sim.bytes_per_s = 250000;
-	sim_run(SECOND);
+	sim_run(3 * SECOND);
 	EACH_NODE (n)
 		ck_assert_ptr_nonnull(strstr(node_status(n)->primary.obstacle, "replies wait"));
 	finish();
@@ -341,19 +345,15 @@ END_TEST
 
 static bool cannot_save(struct node *n)
 {
-	return strstr(node_status(n)->primary.obstacle, "cannot write bulkhead.rollback") != NULL;
+	return strstr(node_status(n)->primary.obstacle, "cannot write its files") != NULL;
 }
 
-/* The disks fill up before the first partition has changed, or after some have. */
 START_TEST(test_limits_a_replica_that_cannot_save_keeps_its_cut)
 {
 	for (unsigned i = 0; i < 4; i++) {
-		const bool is_midway = i & 1, loses_primary = i & 2;
-		start_strong(is_midway ? ALL_PARTITIONS : ONE_QUEUE);
-		if (is_midway)
-			begin_a_large_cut();
-		else
-			write_a_large_cut();
+		const bool loses_primary = i & 2;
+		start_strong(i & 1 ? ALL_PARTITIONS : ONE_QUEUE);
+		write_a_large_cut();
 		EACH_NODE (n)
 			file_limit_size(n, file_bytes(n)->len + SMALL_PIECE_BYTES);
 		for (unsigned ms = 0; !cannot_save(&sim.node[1]) || !cannot_save(&sim.node[2]);
@@ -362,7 +362,7 @@ START_TEST(test_limits_a_replica_that_cannot_save_keeps_its_cut)
 			sim_run(MS);
 		}
 		sim_run(100 * MS);
-		ck_assert_int_eq(are_replicas_partial(), is_midway);
+		ck_assert(!causal_is_gated(&sim.node[1]) && !causal_is_gated(&sim.node[2]));
 		EACH_NODE (n)
 			file_limit_size(n, 0);
 		if (loses_primary)
@@ -372,16 +372,17 @@ START_TEST(test_limits_a_replica_that_cannot_save_keeps_its_cut)
 }
 END_TEST
 
-START_TEST(test_limits_a_corrupt_rollback_file_is_not_served)
+START_TEST(test_limits_a_corrupt_redo_file_is_not_served)
 {
 	start_strong(ONE_QUEUE);
 	begin_a_large_cut();
 	sim_run(50 * MS);
 	struct buf *bytes = file_bytes(&sim.node[1]);
 	bytes->data[bytes->len / 2] ^= 1;
+	node_kill_gossip(&sim.node[1], 10 * MS);
 	liveness_check_majority(a);
 	const struct buf *log = &sim.node[1].log;
-	ck_assert_ptr_nonnull(memmem(log->data, log->len, "corrupt", strlen("corrupt")));
+	ck_assert_ptr_nonnull(memmem(log->data, log->len, "damaged", strlen("damaged")));
 	finish();
 }
 END_TEST
@@ -394,6 +395,8 @@ static bool has_queue(struct node *n)
 
 static void await_drop(struct node *b)
 {
+	EACH_WORKER (w, b)
+		w->bytes_per_s = 2 << 20;
 	for (unsigned ms = 0; has_queue(b); ms++) {
 		sim_require(ms < 10000, "the queue is not dropped");
 		sim_run(MS);
@@ -414,7 +417,7 @@ static void recover_without_the_queue(struct node *b, enum loss loss)
 }
 
 /* The replica's shards have lost their cut, and the majority needs it. */
-START_TEST(test_limits_a_partial_replica_saves_what_it_drops)
+START_TEST(test_limits_a_partial_replica_keeps_its_queue)
 {
 	struct node *const b = &sim.node[1], *const c = &sim.node[2];
 	start_strong(ONE_QUEUE);
@@ -431,7 +434,7 @@ END_TEST
 
 /* The majority does not need the replica, until both other nodes are lost. It has not got the new
  * queue by then, or has not synced it. */
-START_TEST(test_limits_a_returning_replica_saves_what_it_drops)
+START_TEST(test_limits_a_returning_replica_keeps_its_queue)
 {
 	struct node *const b = &sim.node[1];
 	for (unsigned has_caught_up = 0; has_caught_up < 2; has_caught_up++) {
@@ -453,13 +456,15 @@ START_TEST(test_limits_a_returning_replica_saves_what_it_drops)
 }
 END_TEST
 
-static void lose_the_primary_without_rollback_files(void)
+static void lose_the_primary_without_redo_files(void)
 {
 	start_strong(ONE_QUEUE);
 	begin_a_large_cut();
 	sim_run(50 * MS);
-	for (unsigned i = 1; i < sim.nodes; i++)
-		memset(file_bytes(&sim.node[i])->data, 0, file_bytes(&sim.node[i])->len);
+	for (unsigned i = 1; i < sim.nodes; i++) {
+		node_kill_gossip(&sim.node[i], 10 * MS);
+		file_lose_redo(&sim.node[i]);
+	}
 	liveness_check_majority(a);
 }
 
@@ -474,7 +479,7 @@ static void run_with_full_replicas(void)
 START_TEST(test_limits_catches_a_planted_standstill)
 {
 	struct child child = { 0 };
-	child_run(&child, lose_the_primary_without_rollback_files);
+	child_run(&child, lose_the_primary_without_redo_files);
 	ck_assert_msg(strstr(child.text, "no write succeeds") != NULL, "%s", child.text);
 	child_run(&child, run_with_full_replicas);
 	ck_assert_msg(strstr(child.text, "no write succeeds") != NULL, "%s", child.text);
@@ -493,14 +498,14 @@ int main(void)
 		TEST_SLOW(test_limits_two_pauses_of_the_primary),
 		TEST_SLOW(test_limits_the_primary_dies_while_a_replica_catches_up),
 		TEST_SLOW(test_limits_the_primary_dies_during_a_write_larger_than_a_delta),
-		{ "test_limits_the_primary_dies_while_all_replicas_merge_in_place",
-		  test_limits_the_primary_dies_while_all_replicas_merge_in_place,
+		{ "test_limits_the_primary_dies_while_all_replicas_load",
+		  test_limits_the_primary_dies_while_all_replicas_load,
 		  test_is_long() ? LONG_LIMIT_S : TEST_SLOW_LIMIT_S },
 		TEST_SLOW(test_limits_every_node_says_that_replies_wait),
 		TEST_SLOW(test_limits_a_replica_that_cannot_save_keeps_its_cut),
-		TEST_SLOW(test_limits_a_corrupt_rollback_file_is_not_served),
-		TEST_SLOW(test_limits_a_partial_replica_saves_what_it_drops),
-		TEST_SLOW(test_limits_a_returning_replica_saves_what_it_drops),
+		TEST_SLOW(test_limits_a_corrupt_redo_file_is_not_served),
+		TEST_SLOW(test_limits_a_partial_replica_keeps_its_queue),
+		TEST_SLOW(test_limits_a_returning_replica_keeps_its_queue),
 		TEST_SLOW(test_limits_catches_a_planted_standstill),
 	};
 	mem_keep_freed();

@@ -141,12 +141,6 @@ enum worker_message {
 	 * worker sends it ahead of a WORKER_CUT, at first and when they have changed. As an item
 	 * of a round, it replaces the shard's libraries. */
 	WORKER_LIBRARIES,
-	/* Strong mode, to the worker: partition u8. Drops its data and vector, but not its staged
-	 * copy. Ignored unless a round has closed the gate. */
-	WORKER_VACATE,
-	/* Strong mode, to the worker: a u64 that stands for where copies come from. If that has
-	 * changed, all staged copies are discarded. */
-	WORKER_COPY_SOURCE,
 
 	/* ---- state sync by difference (crdt/diff.h) ---- */
 	/* To the source's worker: a query. */
@@ -177,7 +171,8 @@ enum worker_message {
 
 	/* ---- to the worker, from the redo file; the only answer is WORKER_REFUSED ---- */
 	/* Partition u8, the goal's vector, a vector of other writes that may go. Drops a partition
-	 * that lacks some of the goal, unless it has writes that neither vector includes. */
+	 * that lacks some of the goal, unless it has writes that neither vector includes. In strong
+	 * mode it drops any partition that differs from the goal. */
 	WORKER_LOAD_DROP,
 	/* A piece (crdt/copy.h) for a dropped partition. The last one adopts the copy. */
 	WORKER_LOAD_PIECE,

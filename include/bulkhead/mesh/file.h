@@ -17,7 +17,7 @@ struct mesh;
 #define REDO_FILE_NAME "bulkhead.redo"
 
 enum mesh_file {
-	MESH_FILE_OF_SYNC, /* the last cut in strong mode (ADR 116), and else the spool (ADR 143) */
+	MESH_FILE_OF_SYNC, /* the spool (ADR 143) */
 	MESH_FILE_OF_REDO, /* what takes a replica to its next cut (ADR 171) */
 	MESH_FILES
 };
@@ -34,7 +34,7 @@ struct mesh_file_job {
 };
 
 /* Says that the driver has the files. Before the first step. Without them, a replica cannot
- * roll back, or merge a large diff. */
+ * keep its data during a state sync, or merge a large diff. */
 void mesh_file_attach(struct mesh *m);
 /* Returns the next job once, or NULL. The mesh does not touch it before mesh_file_done(), so
  * another thread may carry it out. */

@@ -16,7 +16,6 @@
 #include "bulkhead/log/buffer.h"
 #include "bulkhead/log/checkpoint.h"
 #include "bulkhead/store/memory.h"
-#include "bulkhead/store/notify.h"
 #include "copy/rebase.h"
 #include "copy/replacement.h"
 #include "diff/apply.h"
@@ -36,8 +35,7 @@ struct receiver {
 	uint64_t offset;   /* of the stream, after `bytes` */
 	struct buf bytes;  /* not yet stored */
 	uint32_t crc;      /* of the block before them */
-	struct cut_id cut; /* of the shard, when the last piece arrived */
-	bool replaces;     /* as decided then */
+	bool replaces;     /* as decided at the last piece */
 	bool is_plain;
 	struct vector theirs;
 	struct rebase rebase;
@@ -57,16 +55,6 @@ static void count_growth(struct replica *r, unsigned partition, uint64_t data_by
 {
 	uint64_t sum = r->staged_bytes[partition] + memory_data_bytes(r->sh);
 	set_staged_bytes(r, partition, sum > data_bytes_before ? sum - data_bytes_before : 0);
-}
-
-static bool always_replaces(const struct replica *r)
-{
-	return r->config.is_strong && !FAULT_BREAKS("strong.void");
-}
-
-static bool replaces(const struct replica *r, unsigned partition)
-{
-	return always_replaces(r) || drop_has_permit(r, partition);
 }
 
 /* Where a copy or the partition is plain, the copy must have all of its writes already. */
@@ -115,29 +103,13 @@ static enum refusal discard(struct replica *r, unsigned partition)
 	return refusal;
 }
 
-/* In strong mode a complete copy waits for all others of its cut, which can take any time. */
-static bool has_expired(const struct replica *r, const struct receiver *c)
-{
-	if (always_replaces(r) && c->stage == COPY_READY && !cut_precedes(c->cut, r->sh->page->cut))
-		return false;
-	return r->sh->now_ms > c->used_ms + r->config.copy_keep_ms;
-}
-
-void receiver_serve_source(struct replica *r, struct wire *in)
-{
-	const uint64_t source = wire_u64(in);
-	for (unsigned p = r->first; p < r->end && source != r->copy_source; p++)
-		(void)discard(r, p);
-	r->copy_source = source;
-}
-
 void receiver_maintain(struct replica *r)
 {
 	bool had_leftovers = r->has_leftovers;
 	r->has_leftovers = false;
 	for (unsigned p = r->first; p < r->end; p++) {
 		const struct receiver *c = r->receivers[p];
-		if (c != NULL ? has_expired(r, c) : had_leftovers)
+		if (c != NULL ? r->sh->now_ms > c->used_ms + r->config.copy_keep_ms : had_leftovers)
 			r->has_leftovers |= discard(r, p) != REFUSAL_NONE;
 	}
 }
@@ -245,14 +217,13 @@ static enum refusal put(struct replica *r, const struct piece *piece)
 		return REFUSAL_NONE;
 	if (c->bytes.len > 0) /* the stream ends within a block */
 		return REFUSAL_MALFORMED;
-	if (!always_replaces(r))
+	if (!r->config.is_strong) /* there this node's own writes return with a copy */
 		refusal = merge_check_vector(r, c->partition, &piece->vector);
 	if (refusal != REFUSAL_NONE)
 		return refusal;
 	buf_free(&c->bytes);
 	vector_copy(&c->theirs, &piece->vector);
-	c->cut = r->sh->page->cut;
-	c->replaces = replaces(r, c->partition);
+	c->replaces = drop_has_permit(r, c->partition);
 	if (!c->replaces && !can_take(r, c)) {
 		(void)discard(r, c->partition);
 		return REFUSAL_GAP;
@@ -304,61 +275,23 @@ static enum refusal replace_by_copy(struct replica *r, void *arg)
 	return adopt(r, arg);
 }
 
-struct whole_state {
-	struct slice bytes;
-	const struct vector *theirs;
-};
-
-/* Clients see it as the adoption of a copy, which raises no events. */
-static enum refusal replace_by_state(struct replica *r, void *arg)
+/* In causal mode, the new writes may depend on others that have not arrived. */
+static enum refusal replace(struct replica *r, struct receiver *c, struct slice state,
+			    const struct vector *theirs, uint64_t id)
 {
-	const struct whole_state *s = arg;
-	const unsigned partition = s->bytes.ptr[0];
-	const size_t events = notify_mark(r->sh);
-	drop_partition(r, partition, s->theirs);
-	staged_flush(r->sh, partition, EFFECT_ALL_DBS);
-	mut_partition_adopt(r->sh, partition);
-	const enum refusal refusal = merge_load_state(r, s->bytes);
-	notify_drop(r->sh, events);
-	return refusal;
-}
-
-static enum refusal replace(struct replica *r, struct slice state)
-{
-	struct wire in = wire_of(state);
-	struct vector theirs;
-	const unsigned partition = wire_u8(&in);
-	if (!wire_vector(&in, &theirs) || !replica_owns(r, partition))
-		return REFUSAL_MALFORMED;
-	struct receiver *c = r->receivers[partition];
-	const struct vector *ours = replicated_vector(r->sh, partition);
+	const unsigned partition = c->partition;
 	enum refusal refusal = REFUSAL_GAP;
-	if (!r->sh->tx.is_open)
-		replacement_prepare(r, state);
-	if (in.left != sizeof(uint64_t)) /* the data itself follows, not a copy's id */
-		refusal = replica_transact(r, replace_by_state,
-					   &(struct whole_state){ state, &theirs });
-	else if (c != NULL && c->stage == COPY_READY && c->id == wire_u64(&in) &&
-		 vector_includes(&c->theirs, &theirs))
+	if (c->id == id && vector_includes(&c->theirs, theirs) &&
+	    drop_is_permitted(r, partition, &c->theirs)) {
+		drop_require_verification(r);
+		if (!r->sh->tx.is_open)
+			replacement_prepare(r, state);
 		refusal = replica_transact(r, replace_by_copy, c);
-	else if (vector_includes(ours, &theirs) && vector_includes(&theirs, ours))
-		refusal = REFUSAL_NONE;
-	receiver_cancel(r, partition);
-	return refusal;
-}
-
-/* Outside strong mode. In causal mode, the new writes may depend on missing ones. */
-static enum refusal replace_with_permit(struct replica *r, unsigned partition, struct slice state)
-{
-	if (!drop_is_permitted(r, partition, &r->receivers[partition]->theirs)) {
-		receiver_cancel(r, partition);
-		return REFUSAL_GAP;
+		drop_revoke(r, partition);
 	}
-	drop_require_verification(r);
-	const enum refusal refusal = replace(r, state);
 	if (refusal == REFUSAL_NONE)
 		set_staged_bytes(r, partition, 0);
-	drop_revoke(r, partition);
+	receiver_cancel(r, partition);
 	return refusal;
 }
 
@@ -380,15 +313,13 @@ enum refusal receiver_foresee(const struct replica *r, struct slice state, enum 
 		return pressure;
 	const uint64_t id = wire_u64(&in);
 	const enum refusal without_memory = pressure == REFUSAL_MEMORY ? REFUSAL_NONE : pressure;
-	if (!replaces(r, partition))
+	if (!drop_has_permit(r, partition))
 		return is_shrinking_diff(r, partition, id) ? without_memory : pressure;
 	return c != NULL && c->stage == COPY_READY && c->id == id ? without_memory : REFUSAL_GAP;
 }
 
 enum refusal receiver_merge_state(struct replica *r, struct slice state)
 {
-	if (always_replaces(r))
-		return replace(r, state);
 	struct wire in = wire_of(state);
 	struct vector theirs;
 	unsigned partition = wire_u8(&in);
@@ -396,7 +327,7 @@ enum refusal receiver_merge_state(struct replica *r, struct slice state)
 		return replica_merge_state(r, state);
 	struct receiver *c = r->receivers[partition];
 	if (c != NULL && c->replaces)
-		return replace_with_permit(r, partition, state);
+		return replace(r, c, state, &theirs, wire_u64(&in));
 	/* The writes have arrived by another way, so the copy adds nothing. */
 	if (vector_includes(replicated_vector(r->sh, partition), &theirs)) {
 		receiver_cancel(r, partition);
@@ -453,7 +384,7 @@ static uint64_t crowded_bytes(const struct replica *r, unsigned partition, bool 
 	const uint64_t old = is_asked ? size_estimate(r, partition) : 0;
 	const uint64_t size = old > staged ? old : staged;
 	/* Merging such a value into the copy takes its state, the result and a WAL frame. */
-	const bool merges = is_asked && !replaces(r, partition) && !replica_is_plain(r, partition);
+	const bool merges = is_asked && !drop_has_permit(r, partition) && !replica_is_plain(r, partition);
 	const uint64_t whole = merges ? 3 * size_largest_whole(r, partition) : 0;
 	const uint64_t needed = size - staged + whole + 2 * PIECE_GROWTH * r->config.piece_bytes;
 	bool is_short = limit != 0 &&
@@ -462,11 +393,11 @@ static uint64_t crowded_bytes(const struct replica *r, unsigned partition, bool 
 }
 
 /* Returns true if a crowded copy must end. Two large copies would fill the node with each attempt,
- * whereas a small one fits above the limit of the data. Strong mode makes room instead. */
+ * whereas a small one fits above the limit of the data. */
 static bool must_give_up(const struct replica *r, const struct receiver *c)
 {
 	const uint64_t large = r->sh->node_part_bytes * r->config.shards / COPY_LARGE_SHARE;
-	return !always_replaces(r) && c != NULL && c->stage == COPY_RECEIVING &&
+	return c != NULL && c->stage == COPY_RECEIVING &&
 	       r->staged_bytes[c->partition] > large && size_estimate(r, c->partition) > large;
 }
 

@@ -16,8 +16,6 @@ void receiver_maintain(struct replica *r);
 
 /* Returns why a state cannot be merged under that pressure, as far as is known without trying. */
 enum refusal receiver_foresee(const struct replica *r, struct slice state, enum refusal pressure);
-/* Handles WORKER_COPY_SOURCE. */
-void receiver_serve_source(struct replica *r, struct wire *in);
 
 /* Returns true if a copy of the partition is staged, whole or in part. */
 bool receiver_has_copy(const struct replica *r, unsigned partition, bool *ret_is_plain);

@@ -1,7 +1,6 @@
 #include "copy/replacement.h"
 
 #include "bulkhead/crdt/backlog.h"
-#include "bulkhead/store/arena.h"
 #include "copy/source.h"
 #include "merge/drop.h"
 #include "merge/transact.h"
@@ -30,20 +29,11 @@ enum refusal replacement_drop(struct replica *r, unsigned partition, const struc
 {
 	const struct vector *ours = replicated_vector(r->sh, partition);
 	const uint8_t field = (uint8_t)partition;
-	if (ours->count == 0 || vector_includes(ours, goal))
+	const bool is_behind = !vector_includes(ours, goal), is_ahead = !vector_includes(goal, ours);
+	if (ours->count == 0 || !(is_behind || (is_ahead && r->config.is_strong)))
 		return REFUSAL_NONE;
-	if (!vector_includes(goal, ours) && !vector_includes(replaced, ours))
+	if (is_ahead && !r->config.is_strong && !vector_includes(replaced, ours))
 		return REFUSAL_DIVERGED;
 	replacement_prepare(r, (struct slice){ &field, 1 });
 	return replica_transact(r, vacate, &partition);
-}
-
-void replacement_serve_vacate(struct replica *r, struct wire *in)
-{
-	const struct slice fields = { in->at, in->left };
-	unsigned partition = wire_u8(in);
-	if (!wire_require(in, replica_owns(r, partition)) || !r->sh->arena->root->member.is_partial)
-		return;
-	replacement_prepare(r, fields);
-	(void)replica_transact(r, vacate, &partition);
 }

@@ -3,8 +3,8 @@
 #ifndef BULKHEAD_CRDT_COPY_REPLACEMENT_H
 #define BULKHEAD_CRDT_COPY_REPLACEMENT_H
 
-#include "bulkhead/crdt/delta.h"
 #include "bulkhead/crdt/channel.h"
+#include "bulkhead/crdt/delta.h"
 
 struct replica;
 
@@ -13,8 +13,6 @@ struct replica;
  * span covers them too. */
 void replacement_prepare(struct replica *r, struct slice state);
 
-/* Handles WORKER_VACATE. */
-void replacement_serve_vacate(struct replica *r, struct wire *in);
 /* For WORKER_LOAD_DROP. */
 enum refusal replacement_drop(struct replica *r, unsigned partition, const struct vector *goal,
 			      const struct vector *replaced);

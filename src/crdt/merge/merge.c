@@ -480,22 +480,6 @@ enum refusal replica_merge_state(struct replica *r, struct slice state)
 	return replica_transact(r, apply_state, &m);
 }
 
-enum refusal merge_load_state(struct replica *r, struct slice state)
-{
-	struct vector theirs;
-	struct merge m;
-	m.in = wire_of(state);
-	unsigned partition = wire_u8(&m.in);
-	if (!wire_vector(&m.in, &theirs))
-		return REFUSAL_MALFORMED;
-	merge_init(&m, r, partition, &theirs);
-	for (uint64_t i = 0; i < theirs.count; i++) {
-		if (replica_is_stamp_early(r, theirs.span[i].last))
-			return REFUSAL_CLOCK;
-	}
-	return apply_state(r, &m);
-}
-
 bool merge_load_key(struct replica *r, unsigned db, const struct key *k, const struct vector *seen,
 		    struct wire *state)
 {

@@ -16,8 +16,6 @@ void merge_dump_key(struct replica *r, unsigned db, const struct key *k, struct 
 bool merge_load_key(struct replica *r, unsigned db, const struct key *k, const struct vector *seen,
 		    struct wire *state);
 
-/* Stores a state in its partition, which is empty. In the open transaction. */
-enum refusal merge_load_state(struct replica *r, struct slice state);
 
 /* Returns why a state with that vector cannot be merged now. */
 enum refusal merge_check_vector(struct replica *r, unsigned partition, const struct vector *theirs);

@@ -40,7 +40,8 @@ bool rollback_file_is_in_use(void)
 {
 	struct stat st;
 
-	return file >= 0 && fstat(file, &st) == 0 && st.st_size > 0;
+	return file >= 0 && ((fstat(file, &st) == 0 && st.st_size > 0) ||
+			     (fstat(redo_file, &st) == 0 && st.st_size > 0));
 }
 
 void rollback_file_greet(const struct node *node)

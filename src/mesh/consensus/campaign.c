@@ -23,6 +23,7 @@
 #include "primary/priority.h"
 #include "state/lookup.h"
 #include "sync/causal/log.h"
+#include "sync/prefix/redo.h"
 #include "util/events.h"
 
 enum {
@@ -291,18 +292,6 @@ static unsigned count_better(const struct mesh *m)
 	return count;
 }
 
-/* A node with partial data returns to its last cut only if that would win (sync/rollback/). */
-static void review_cut(struct mesh *m)
-{
-	struct cut_log *log = &m->consensus->log;
-	if (!election_state_is_free(m) ||
-	    !voters_have(&vote_state_of(m)->voters, m->self.node_id) ||
-	    tally(m, would_vote) == LOST)
-		log->electable_us = 0;
-	else if (log->electable_us == 0)
-		log->electable_us = m->now.mono_us;
-}
-
 static bool may_campaign(const struct mesh *m)
 {
 	const struct consensus *c = m->consensus;
@@ -373,6 +362,9 @@ static void count_votes(struct mesh *m)
 	if (outcome == LOST)
 		return;
 	/* A round that began for the previous primary may still change the data. */
+	/* A segment of the redo file may too, and `fed` has to start over without it. */
+	m->causal->pending.needs_reset |= m->redo.is_open || m->redo.is_sealed;
+	redo_discard(&m->redo);
 	if (m->round.stage != ROUND_IDLE || m->causal->pending.needs_reset) {
 		c->is_due = true;
 		return;
@@ -502,6 +494,5 @@ void campaign_step(struct mesh *m)
 	/* The term's first cut is Raft's no-op entry. Replicas need its vectors as the base. */
 	if (c->role == ROLE_ELECTED && c->log.held != 0)
 		become_primary(m);
-	review_cut(m);
 	campaign(m);
 }

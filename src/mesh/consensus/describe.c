@@ -72,6 +72,12 @@ static unsigned find_blocker(const struct mesh *m)
 	return voters_have(v, node_id) ? node_id : 0;
 }
 
+static bool lacks_disk(const struct mesh *m)
+{
+	const unsigned p = partset_next(&m->paused, 0);
+	return p < BH_PARTITIONS && m->partition[p].repair.refusal == REFUSAL_DISK;
+}
+
 static void describe_obstacle(const struct mesh *m, char text[MESH_ERROR_SIZE])
 {
 	const struct primary *pr = &m->primary;
@@ -91,9 +97,9 @@ static void describe_obstacle(const struct mesh *m, char text[MESH_ERROR_SIZE])
 			 "%u of the %u voters that this node hears may have lost writes, so an "
 			 "election needs more of the %" PRIu64,
 			 recovering, pr->heard, v->count);
-	else if (m->causal->rollback.stage == ROLLBACK_RESTORING)
+	else if (is_vacant && m->loading.stage != LOAD_IDLE)
 		snprintf(text, MESH_ERROR_SIZE,
-			 "this node is loading its last complete data, and can then be elected");
+			 "this node is loading the last primary's data, and can then be elected");
 	else if (is_vacant && find_blocker(m) != 0)
 		snprintf(text, MESH_ERROR_SIZE,
 			 "node %u has the latest writes but cannot lead, because its data is "
@@ -115,10 +121,8 @@ static void describe_obstacle(const struct mesh *m, char text[MESH_ERROR_SIZE])
 		 elapsed_us(m, m->consensus->settled_us) > STALL_US)
 		snprintf(text, MESH_ERROR_SIZE,
 			 "a majority of the voters is connected, but does not confirm writes");
-	else if (m->causal->pending.awaits_saving && m->causal->rollback.write_error != 0)
-		snprintf(text, MESH_ERROR_SIZE,
-			 "replies wait for this node, which cannot write bulkhead.rollback: %s",
-			 strerror(m->causal->rollback.write_error));
+	else if (awaits_catching_up(m) && lacks_disk(m))
+		snprintf(text, MESH_ERROR_SIZE, "replies wait for this node, which cannot write its files");
 	else if (awaits_catching_up(m))
 		snprintf(text, MESH_ERROR_SIZE,
 			 "replies wait until a majority of the voters has caught up");

@@ -8,12 +8,14 @@
 #include "bulkhead/base/panic.h"
 #include "state/causal.h"
 #include "sync/inbox.h"
+#include "sync/prefix/redo.h"
 #include "sync/repair.h"
 #include "sync/report.h"
 #include "transport/connection.h"
 
-static void enter_term(struct cut_log *log, uint64_t term)
+static void enter_term(struct mesh *m, uint64_t term)
 {
+	struct cut_log *log = &m->consensus->log;
 	/* A new link to the same primary continues its log. */
 	if (term == log->term)
 		return;
@@ -22,6 +24,8 @@ static void enter_term(struct cut_log *log, uint64_t term)
 	log->unsynced.count = log->uncommitted.count = 0;
 	log->replacement = (struct replacement){ 0 };
 	buf_free(&log->base);
+	m->causal->pending.needs_reset |= m->redo.is_open || m->redo.is_sealed;
+	redo_discard(&m->redo);
 }
 
 /* A state does not name its term, so none may be on its way when this node leads again. */
@@ -64,14 +68,14 @@ void source_follow(struct mesh *m, struct peer_link *l, uint64_t term)
 	retarget_all(m, before);
 	retarget_all(m, l);
 	if (l != NULL)
-		enter_term(log, term);
+		enter_term(m, term);
 }
 
 void source_lead(struct mesh *m, uint64_t term)
 {
 	struct cut_log *log = &m->consensus->log;
 	BH_ASSERT(log->source == NULL && term > log->term);
-	enter_term(log, term);
+	enter_term(m, term);
 	log->is_leading = log->wants_cut = true;
 	wire_put_varint(&log->base, log->cut.term);
 }

@@ -10,13 +10,13 @@
  *
  * What is too large to wait is merged at once, behind the gate (gate.c).
  *
- * Strong mode uses all this with one source, its primary (log.c, replace.c).
+ * Strong mode uses all this with one source, its primary (log.c, replace.c). But what is too large
+ * to wait goes through the redo file, as with any other sole primary (state/prefix.h).
  */
 #ifndef BULKHEAD_MESH_STATE_CAUSAL_H
 #define BULKHEAD_MESH_STATE_CAUSAL_H
 
 #include "state/mesh.h"
-#include "state/rollback.h"
 
 #ifdef BH_TINY_SLABS
 enum { CUTS_BYTES_MAX = 4 << 10 };
@@ -57,12 +57,10 @@ struct own_cut {
 /* What causal mode adds to struct held. */
 struct pending {
 	uint64_t limit;
-	uint64_t low_limit, high_limit; /* the two values of `limit` */
 	struct vectors states;          /* of pending states that are not within `safe` */
 	uint64_t states_us;             /* when those were last being completed */
 	bool is_full;                   /* over the limit even after the last round */
 	bool needs_reset;
-	bool awaits_saving; /* sync/rollback/ */
 };
 
 struct gate {
@@ -93,7 +91,6 @@ struct causal {
 	struct own_cut own;
 	struct pending pending;
 	struct gate gate;
-	struct rollback rollback;
 };
 
 #endif

@@ -93,8 +93,8 @@ struct cut_queue {
 struct replacement {
 	bool is_planned; /* for the term of the log */
 	bool is_refused; /* the data never belonged to the cluster */
-	struct partset due, pending, sent, in_round;
-	struct partset crowded; /* to be dropped, and then due (room.c) */
+	struct partset due;  /* a copy has to be fetched */
+	struct partset filed; /* it is in the redo file's next segment */
 };
 
 struct cut_log {
@@ -119,8 +119,6 @@ struct cut_log {
 	struct buf base; /* the fields of PEER_BASE */
 
 	struct replacement replacement;
-	uint64_t copies_source; /* of the last WORKER_COPY_SOURCE */
-	uint64_t electable_us;  /* since when a majority would vote for this cut, or 0 */
 	bool is_torn;           /* the shards are at no one cut, and the gate has yet to close */
 	bool accepts_torn;      /* by `cluster recover` */
 };

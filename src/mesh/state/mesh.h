@@ -658,7 +658,14 @@ static inline bool prefix_follows(const struct mesh *m)
 /* Returns true if the peers' writes wait for their cut. A torn node has nothing to keep whole. */
 static inline bool prefix_holds(const struct mesh *m)
 {
-	return prefix_follows(m) && (m->integrity.state != DATA_TORN || m->integrity.is_mending);
+	return m->consensus != NULL ||
+	       (prefix_follows(m) && (m->integrity.state != DATA_TORN || m->integrity.is_mending));
+}
+
+/* Returns true while no round may take held writes, because earlier ones are in the redo file. */
+static inline bool redo_is_in_use(const struct mesh *m)
+{
+	return m->redo.is_open || m->redo.is_sealed || m->loading.stage != LOAD_IDLE;
 }
 
 /* Returns true if some are waiting. */

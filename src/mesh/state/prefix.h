@@ -6,6 +6,8 @@
  * (intake.c). Otherwise it writes them to the redo file (redo.c), and loads them once all of them
  * are durable there (load.c). So it needs no peer to finish what it has begun.
  *
+ * Strong mode has its own cuts (state/causal.h), and shares the redo file.
+ *
  * A replica whose data is at no cut, and that has no file to get there, is *torn* (integrity.c).
  */
 #ifndef BULKHEAD_MESH_STATE_PREFIX_H
@@ -13,7 +15,8 @@
 
 #include "bulkhead/crdt/channel.h"
 #include "bulkhead/mesh/table.h"
-#include "state/rollback.h"
+#include "bulkhead/mesh/vote_state.h"
+#include "state/records.h"
 #include "state/rounds.h"
 
 /* The cuts of this node's backlogs, each as a position per shard. */
@@ -56,12 +59,14 @@ struct segment {
 	uint64_t begin, end;
 	struct vectors goals;    /* of the partitions that it changes */
 	struct vectors replaced; /* of those among them that have diverged, as they were */
+	struct cut_id cut;       /* strong mode: that it leads to, with these function libraries */
+	struct buf libraries;
 	uint64_t copy_id[BH_PARTITIONS]; /* of the partition's last complete copy, or 0 */
 };
 
 struct redo {
 	bool has_file;
-	struct rollback_file file;
+	struct record_file file;
 	bool is_open;   /* writes go to `segment` instead of struct held */
 	bool is_sealed; /* it has its end, but is not durable yet */
 	struct segment segment;
@@ -80,11 +85,13 @@ struct loading {
 		LOAD_PAUSED, /* before a pass over the segment */
 		LOAD_READING,
 		LOAD_POLLING,
+		LOAD_COMPLETE, /* strong mode: a round has yet to log the segment's cut */
 	} stage;
 	struct segment segment, scanned;
 	struct vectors worker;  /* as reported, for the segment's partitions */
 	struct partset missing; /* the worker has not reached the goal */
 	struct partset changed; /* load_vector() has a new result */
+	bool wants_gate;        /* strong mode: to be closed */
 	bool has_failed;        /* so vectors have shrunk, and the node has yet to reconnect */
 	/* The pass. */
 	uint64_t offset;
@@ -94,7 +101,7 @@ struct loading {
 	struct partset uncopied; /* their copy's last piece is still to come */
 	unsigned missing_before, vain_passes;
 	enum refusal refusal; /* the first of this or the last pass */
-	uint64_t due_us;
+	uint64_t due_us, reported_us;
 };
 
 struct integrity {

@@ -8,8 +8,12 @@
 #ifndef BULKHEAD_MESH_STATE_ROUNDS_H
 #define BULKHEAD_MESH_STATE_ROUNDS_H
 
-#include "bulkhead/ipc/limits.h"
+#include "bulkhead/ipc/shardpage.h"
 #include "util/containers.h"
+
+/* The rest of the staging area is for the function libraries. */
+#define ROUND_BYTES_MAX (SHARDPAGE_STAGING_BYTES / 8 * 7)
+_Static_assert(WHOLE_DELTA_BYTES_MAX <= SHARDPAGE_STAGING_BYTES / 2, "fits beside other writes");
 
 /* The type of a held piece of a large delta. Other items have their type in WORKER_ROUND. */
 enum { HELD_PIECE = 0 };

@@ -7,7 +7,7 @@
 #define BULKHEAD_MESH_STATE_SPOOL_H
 
 #include "bulkhead/crdt/diff.h"
-#include "state/rollback.h"
+#include "state/records.h"
 
 struct spool {
 	enum {
@@ -19,7 +19,7 @@ struct spool {
 		SPOOL_MERGING,
 		SPOOL_SETTLING, /* until the worker's WAL is durable up to `lsn` */
 	} stage;
-	struct rollback_file file;
+	struct record_file file;
 	unsigned partition;
 	uint64_t attempt, id;
 	struct fifo unwritten;

@@ -6,15 +6,12 @@
  * source's window bounds those that wait. They also wait while the worker's disk is behind, since
  * the worker could only wait for it together with its clients.
  *
- * Outside strong mode, a node that has much of the partition compares it first (crdt/diff.h). It
- * takes a copy only if the diff is large and both copies fit in memory, since clients are served
- * throughout then. Without that room the diff goes to disk (spool.c). Strong mode makes room for a
- * copy instead (causal/room.c).
+ * A node that has much of the partition compares it first (crdt/diff.h). It takes a copy only if the
+ * diff is large and both copies fit in memory, since clients are served throughout then. Without
+ * that room the diff goes to disk (spool.c). A partition that has diverged is not compared, but
+ * always takes the copy, which replaces it. Without room for both, the copy goes to disk.
  *
- * The replica of a sole primary takes no diffs, and its copies go to the redo file (prefix/redo.c).
- *
- * A partition that has diverged is not compared, but always takes the copy, which replaces it as in
- * strong mode. Without room for both, the copy goes to disk.
+ * The replica of a sole primary does none of that. Its copies go to the redo file (prefix/redo.c).
  *
  * Invariant: a partition has an attempt only in REPAIR_STATE. Whatever names another is dropped.
  */
@@ -23,7 +20,6 @@
 #include "bulkhead/base/spill.h"
 #include "bulkhead/crdt/copy.h"
 #include "membership/unawaited.h"
-#include "sync/causal/room.h"
 #include "sync/diverged/divergence.h"
 #include "sync/inbox.h"
 #include "sync/prefix/intake.h"
@@ -132,7 +128,7 @@ static bool adopt(struct mesh *m, unsigned p, struct slice reference)
 /* Otherwise the two have to be merged, so neither is a prefix of the other. */
 static bool is_for_file(const struct mesh *m, const struct peer_link *l, unsigned p)
 {
-	return prefix_holds(m) && (divergence_is_source(m, l, p) ||
+	return prefix_holds(m) && (m->consensus != NULL || divergence_is_source(m, l, p) ||
 				   stored_includes(&l->report.latest[p], &m->partition[p].fed));
 }
 
@@ -166,7 +162,7 @@ static void file_piece(struct mesh *m, struct peer_link *l, const struct piece *
 	struct repair *r = &m->partition[p].repair;
 	const struct vector *fed = stored_get(&m->partition[p].fed);
 	r->owes_ack = true;
-	if (!redo_add_piece(&m->redo, piece, fields)) {
+	if (!m->redo.is_open || !redo_add_piece(&m->redo, piece, fields)) {
 		repair_cancel(m, p);
 		return;
 	}
@@ -228,7 +224,7 @@ static bool compares_keys(const struct mesh *m, unsigned p)
 static bool can_compare(const struct mesh *m, unsigned p, bool may_spool)
 {
 	const struct repair *r = &m->partition[p].repair;
-	return r->copy == REPAIR_ASKS_WORKER && !r->has_compared && m->consensus == NULL &&
+	return r->copy == REPAIR_ASKS_WORKER && !r->has_compared &&
 	       m->partition[p].channel->has_reported && (compares_keys(m, p) || may_spool);
 }
 
@@ -387,11 +383,6 @@ void copy_on_status(struct mesh *m, struct worker_channel *channel, struct wire 
 	struct repair *r = &m->partition[p].repair;
 	if (!wire_require(in, !rest.is_bad))
 		return;
-	const bool is_short =
-		refusal == REFUSAL_MEMORY ||
-		(refusal == REFUSAL_NONE && stage == COPY_RECEIVING && crowded_bytes > 0);
-	if (is_short && room_request(m, p))
-		return;
 	bool is_crowded =
 		stage == COPY_RECEIVING && crowded_bytes > m->node_memory / COPY_LARGE_SHARE;
 	const bool needs_spool = spool_blocks(m, p);
@@ -483,6 +474,8 @@ void copy_step(struct mesh *m)
 	(void)spill_set_automatic(may_have_late_answer(m) || has_comparison(m));
 	PARTSET_EACH (p, &m->repairing) {
 		struct repair *r = &m->partition[p].repair;
+		if (r->is_for_file && !m->redo.is_open)
+			repair_cancel(m, p);
 		if (!r->is_for_file || !r->owes_ack || redo_is_behind(&m->redo))
 			continue;
 		r->owes_ack = false;

@@ -6,7 +6,7 @@
 
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/panic.h"
-#include "state/causal.h"
+#include "state/mesh.h"
 
 enum {
 	READ_BYTES = 2 << 20, /* more than the largest record */
@@ -15,33 +15,26 @@ enum {
 	UNSYNCED_BYTES_MAX = 16 << 20,
 };
 
-static struct rollback_file *file_of(struct mesh *m)
-{
-	return m->consensus != NULL ? &m->causal->rollback.file : &m->spool.file;
-}
-
 void mesh_file_attach(struct mesh *m)
 {
-	if (m->consensus != NULL)
-		m->causal->rollback.stage = ROLLBACK_SCANNING;
-	else
-		m->spool.stage = SPOOL_SCANNING;
+	m->spool.stage = SPOOL_SCANNING;
 	m->redo.has_file = true;
-	if (m->causal == NULL && m->members.table.data_state == DATA_LOADING) {
+	if ((m->causal == NULL || m->consensus != NULL) &&
+	    m->members.table.data_state == DATA_LOADING) {
 		m->loading.stage = LOAD_SCANNING;
 		m->integrity.state = DATA_LOADING;
 	}
 	m->redo.file.job.file = MESH_FILE_OF_REDO;
 	/* Nothing has been read. */
-	file_of(m)->job.kind = m->redo.file.job.kind = MESH_FILE_WRITE;
+	m->spool.file.job.kind = m->redo.file.job.kind = MESH_FILE_WRITE;
 	if (m->loading.stage == LOAD_IDLE)
 		records_clear(&m->redo.file);
 }
 
 struct mesh_file_job *mesh_file_take(struct mesh *m)
 {
-	struct rollback_file *f = m->redo.file.state != FILE_IDLE ? &m->redo.file : file_of(m);
-	if (f->state != FILE_HAS_JOB || file_of(m)->state == FILE_AT_WORK)
+	struct record_file *f = m->redo.file.state != FILE_IDLE ? &m->redo.file : &m->spool.file;
+	if (f->state != FILE_HAS_JOB || m->spool.file.state == FILE_AT_WORK)
 		return NULL;
 	f->state = FILE_AT_WORK;
 	return &f->job;
@@ -49,7 +42,7 @@ struct mesh_file_job *mesh_file_take(struct mesh *m)
 
 void mesh_file_done(struct mesh *m, int error)
 {
-	struct rollback_file *f = m->redo.file.state == FILE_AT_WORK ? &m->redo.file : file_of(m);
+	struct record_file *f = m->redo.file.state == FILE_AT_WORK ? &m->redo.file : &m->spool.file;
 	BH_ASSERT(f->state == FILE_AT_WORK);
 	f->state = FILE_IDLE;
 	if (error != 0)
@@ -60,7 +53,7 @@ void mesh_file_done(struct mesh *m, int error)
 		buf_clear(&f->job.bytes);
 }
 
-static void forget_read(struct rollback_file *f)
+static void forget_read(struct record_file *f)
 {
 	BH_ASSERT(f->state == FILE_IDLE);
 	if (f->job.kind == MESH_FILE_READ)
@@ -68,7 +61,7 @@ static void forget_read(struct rollback_file *f)
 	f->job.kind = MESH_FILE_WRITE;
 }
 
-static void start_write(struct rollback_file *f, bool syncs)
+static void start_write(struct record_file *f, bool syncs)
 {
 	forget_read(f);
 	f->job.kind = syncs ? MESH_FILE_SYNC : MESH_FILE_WRITE;
@@ -76,7 +69,7 @@ static void start_write(struct rollback_file *f, bool syncs)
 	f->state = FILE_HAS_JOB;
 }
 
-void records_append(struct rollback_file *f, struct slice record)
+void records_append(struct record_file *f, struct slice record)
 {
 	struct buf *out = &f->job.bytes;
 	forget_read(f);
@@ -90,14 +83,14 @@ void records_append(struct rollback_file *f, struct slice record)
 		start_write(f, f->end - f->synced >= UNSYNCED_BYTES_MAX);
 }
 
-bool records_sync(struct rollback_file *f)
+bool records_sync(struct record_file *f)
 {
 	if (f->synced != f->end)
 		start_write(f, true);
 	return f->synced == f->end;
 }
 
-void records_clear(struct rollback_file *f)
+void records_clear(struct record_file *f)
 {
 	BH_ASSERT(f->state == FILE_IDLE);
 	buf_free(&f->job.bytes);
@@ -106,7 +99,7 @@ void records_clear(struct rollback_file *f)
 	start_write(f, false);
 }
 
-void records_rewind(struct rollback_file *f, uint64_t end)
+void records_rewind(struct record_file *f, uint64_t end)
 {
 	BH_ASSERT(f->state == FILE_IDLE && end <= f->end);
 	buf_free(&f->job.bytes);
@@ -132,7 +125,7 @@ static bool decode(const struct mesh_file_job *job, uint64_t *offset, struct sli
 	return true;
 }
 
-enum record_result records_read(struct rollback_file *f, uint64_t *offset, struct slice *ret)
+enum record_result records_read(struct record_file *f, uint64_t *offset, struct slice *ret)
 {
 	struct mesh_file_job *job = &f->job;
 	const bool has_read = job->kind == MESH_FILE_READ;

@@ -18,7 +18,6 @@
 #include "sync/causal/cuts.h"
 #include "sync/causal/pending.h"
 #include "sync/causal/replace.h"
-#include "sync/causal/room.h"
 #include "sync/copy.h"
 #include "sync/diverged/divergence.h"
 #include "sync/diverged/terms.h"
@@ -70,7 +69,7 @@ void repair_pause(struct mesh *m, unsigned p, enum refusal refusal, const struct
 	struct repair *r = &m->partition[p].repair;
 	finish(m, p);
 	if (m->now.mono_us >= r->retry_us) {
-		/* In strong mode commits may wait for this, and a copy continues where it was. */
+		/* In strong mode commits may wait for this. */
 		bool is_costly =
 			refusal == REFUSAL_TOO_LARGE ||
 			(is_state && (refusal == REFUSAL_MEMORY || refusal == REFUSAL_DISK) &&
@@ -88,10 +87,11 @@ void repair_pause(struct mesh *m, unsigned p, enum refusal refusal, const struct
 	events_log(m, true, "replication into shard %u is paused and will be retried: %s",
 		   m->partition[p].channel->shard, refusal_text(refusal));
 	/* A copy is far dearer than a delta, so a short lack of memory is waited out. */
-	if (refusal != REFUSAL_MEMORY || r->backoff_us < RETRY_MAX_US || room_request(m, p))
+	if (refusal != REFUSAL_MEMORY || r->backoff_us < RETRY_MAX_US)
 		return;
+	const bool has_one_source = prefix_follows(m) || m->consensus != NULL;
 	/* The writes that would free the memory may come after the refused one. */
-	for (unsigned other = 0; other < BH_PARTITIONS && prefix_follows(m) && !is_state; other++)
+	for (unsigned other = 0; other < BH_PARTITIONS && has_one_source && !is_state; other++)
 		repair_skip_backlogs(m, other);
 }
 
@@ -202,7 +202,9 @@ void repair_note_filed_copy(struct mesh *m, struct peer_link *l, unsigned p, con
 	repair_note_state(m, l, p);
 	stored_set(&m->partition[p].fed, v);
 	partset_remove(&m->divergence.partitions, p);
-	peer_cut_add_copy(&l->cut, p, v);
+	replace_note_copy(m, p);
+	if (prefix_follows(m))
+		peer_cut_add_copy(&l->cut, p, v);
 	partset_add(&m->releasable, p);
 }
 
@@ -241,8 +243,8 @@ static void feed_replacement(struct mesh *m, struct peer_link *l, unsigned p, st
 	part->repair.retry_us = m->now.mono_us + TICK_US;
 }
 
-/* A state that arrives after its request was given up is still used if there is room, except in
- * strong mode, where it may be of another term. */
+/* A state that arrives after its request was given up is still used if there is room. Strong mode
+ * takes only copies in pieces. */
 bool repair_merge_state(struct mesh *m, struct peer_link *l, struct buf *state)
 {
 	struct wire in = wire_of(slice_of_buf(state));
@@ -251,14 +253,14 @@ bool repair_merge_state(struct mesh *m, struct peer_link *l, struct buf *state)
 	if (!wire_vector(&in, &v))
 		return false;
 	struct mesh_partition *part = &m->partition[p];
-	if (!partset_has(&m->ownership.wants, p))
+	if (!partset_has(&m->ownership.wants, p) || m->consensus != NULL)
 		return true;
 	const bool is_awaited = part->repair.source == l && part->repair.stage == REPAIR_STATE;
 	const bool replaces =
 		is_awaited && part->repair.replaces && state_is_reference(slice_of_buf(state));
 	if (is_awaited)
 		finish(m, p);
-	else if (m->consensus != NULL || !channel_has_room(part->channel, OUTPUT_BYTES_MAX))
+	else if (!channel_has_room(part->channel, OUTPUT_BYTES_MAX))
 		return true;
 	/* It was asked for while this node was torn, and is at no cut with the other partitions. */
 	if (prefix_holds(m) && (replaces || vector_includes(&v, stored_get(&part->fed))))
@@ -266,7 +268,7 @@ bool repair_merge_state(struct mesh *m, struct peer_link *l, struct buf *state)
 	repair_note_state(m, l, p);
 	if (replaces)
 		feed_replacement(m, l, p, state);
-	else if ((!vector_includes(stored_get(&part->fed), &v) || replace_is_due(m, p)) &&
+	else if (!vector_includes(stored_get(&part->fed), &v) &&
 		 !unawaited_blocks_vector(m, p, &v) && !terms_refuse_state(m, p, &v) &&
 		 !divergence_has(&m->divergence, p))
 		feed_state(m, l, &v, state);
@@ -332,7 +334,7 @@ static void start(struct mesh *m, unsigned p, unsigned *states)
 {
 	const struct worker_channel *channel = m->partition[p].channel;
 	struct repair *r = &m->partition[p].repair;
-	if (r->stage != REPAIR_NONE || m->now.mono_us < r->retry_us || room_is_awaited(m, p) ||
+	if (r->stage != REPAIR_NONE || m->now.mono_us < r->retry_us ||
 	    spool_is_merging(m, p) || integrity_blocks(m) ||
 	    !channel_has_room(channel, OUTPUT_BYTES_MAX) ||
 	    (channel->is_polling && elapsed_us(m, channel->polled_us) > 4 * TICK_US &&

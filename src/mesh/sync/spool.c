@@ -21,7 +21,7 @@
 #include "util/events.h"
 
 enum {
-	FILE_VERSION = 2, /* strong mode has version 1 (rollback/save.c) */
+	FILE_VERSION = 2, /* strong mode of release 0.4.0 had the versions 1 and 3 */
 	RECORD_BYTES = 4 * CHUNK_BYTES,
 	/* For the requests that proxies have admitted. The worker refuses any that come later. */
 	HOLD_US = 20 * 1000,

@@ -11,8 +11,8 @@
 #include "sync/causal/pending.h"
 #include "sync/causal/replace.h"
 #include "sync/held.h"
+#include "sync/prefix/redo.h"
 #include "sync/report.h"
-#include "sync/rollback/rollback.h"
 #include "sync/rounds.h"
 #include "transport/channel.h"
 #include "util/containers.h"
@@ -30,11 +30,8 @@ void causal_create(struct mesh *m, const struct mesh_config *config)
 	m->causal = mem_calloc(1, sizeof(*m->causal));
 	struct pending *pending = &m->causal->pending;
 	pending->needs_reset = true;
-	pending->low_limit = memory_share(m, POOL_CAUSAL_PENDING);
-	pending->high_limit = max_u64(pending->low_limit, memory_share(m, POOL_STRONG_PENDING));
-	if (config->pending_bytes != 0)
-		pending->low_limit = pending->high_limit = config->pending_bytes;
-	pending->limit = pending->low_limit;
+	pending->limit = config->pending_bytes != 0 ? config->pending_bytes
+						    : memory_share(m, POOL_CAUSAL_PENDING);
 }
 
 void causal_destroy(struct mesh *m)
@@ -44,7 +41,6 @@ void causal_destroy(struct mesh *m)
 		return;
 	pending_reset(m);
 	library_set_free(m);
-	rollback_free(&c->rollback);
 	vectors_free(&c->gate.unverified);
 	for (unsigned p = 0; p < BH_PARTITIONS; p++)
 		stored_free(&c->own.cut[p]);
@@ -54,13 +50,15 @@ void causal_destroy(struct mesh *m)
 void causal_abandon_round(struct mesh *m)
 {
 	rounds_abandon(&m->round, m->now.mono_us);
-	m->causal->pending.needs_reset = true;
+	causal_note_refusal(m);
 }
 
 void causal_note_refusal(struct mesh *m)
 {
-	if (m->causal != NULL)
-		m->causal->pending.needs_reset = true;
+	if (m->causal == NULL)
+		return;
+	m->causal->pending.needs_reset = true;
+	redo_discard(&m->redo);
 }
 
 void causal_note_vector(struct mesh *m, unsigned p)
@@ -171,7 +169,7 @@ static void start(struct mesh *m)
 	own->closes = gate_closes(m);
 	const struct cut_log *log = m->consensus != NULL ? &m->consensus->log : NULL;
 	if (log != NULL)
-		log_begin_round(m, merges);
+		log_begin_round(m);
 	for (unsigned i = 0; i < m->self.shards; i++) {
 		const struct round_head head = {
 			.verifies = c->gate.recoveries[i],
@@ -241,9 +239,10 @@ void causal_step(struct mesh *m)
 	for (unsigned i = 0; i < m->links; i++)
 		cuts_step(m, m->link[i]);
 	pending_review_states(m);
-	pending_choose_limit(m);
 	(void)rounds_settle(m);
 	if (m->round.stage == ROUND_IDLE) {
+		if (m->consensus != NULL)
+			log_use_file(m);
 		gate_step(m);
 		if (m->consensus != NULL && !m->consensus->log.replacement.is_planned)
 			plan_catching_up(m);

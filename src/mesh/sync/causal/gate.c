@@ -9,8 +9,8 @@
  * When neither way makes progress for consistency-wait, the gate is forced open and the writes stay
  * unverified.
  *
- * In strong mode the gate opens only at a cut: one of the primary, or the node's last one after a
- * rollback (sync/rollback/).
+ * In strong mode the gate opens only at a cut: one of the primary, or that of the redo file
+ * (sync/prefix/load.c). Nothing is merged outside a round there but that file.
  *
  * A shard that is being repaired (shard_repair.c) refuses clients by itself. The others are
  * *spared*: they serve for as long as their share of the peers' writes can be held back.
@@ -25,16 +25,9 @@
 #include "membership/members.h"
 #include "sync/causal/log.h"
 #include "sync/causal/pending.h"
-#include "sync/causal/room.h"
-#include "sync/rollback/rollback.h"
 #include "sync/spool.h"
 #include "util/containers.h"
 #include "util/events.h"
-
-/* The rest of the staging area is for the function libraries. */
-#define ROUND_BYTES_MAX (SHARDPAGE_STAGING_BYTES / 8 * 7)
-_Static_assert(WHOLE_DELTA_BYTES_MAX <= SHARDPAGE_STAGING_BYTES / 2,
-	       "fits beside other pending writes");
 
 /* Returns the shards that are not lost, if some are and these are consistent; otherwise 0. */
 static uint64_t find_spared(const struct mesh *m)
@@ -196,48 +189,16 @@ static void time_out(struct mesh *m)
 		   m->consistency_wait_us / (1000 * 1000));
 }
 
-/* Strong mode. A replica keeps its old cut until the new one is whole, so that it can campaign.
- * Once a majority has a later cut that is no longer worth holding partitions twice. */
-static bool is_overtaken(const struct mesh *m)
-{
-	const struct cut_log *log = m->consensus != NULL ? &m->consensus->log : NULL;
-	return log != NULL && log->committed > log->held &&
-	       !partset_is_empty(&m->causal->pending.states.used) &&
-	       elapsed_us(m, m->round.begun_us) > SILENCE_US;
-}
-
-/* Strong mode: a worker is short of memory (room.c). */
-static bool needs_room(const struct mesh *m)
-{
-	return m->consensus != NULL &&
-	       (!partset_is_empty(&m->consensus->log.replacement.crowded) ||
-		(m->causal->gate.wants_flush && m->held.bytes > 0));
-}
-
-/* Returns false, and holds the pending items back, while their partitions are being saved. */
-static bool may_merge_in_place(struct mesh *m)
-{
-	struct pending *pending = &m->causal->pending;
-	if (m->consensus == NULL)
-		return true;
-	struct partset partitions = m->held.partitions;
-	partset_join(&partitions, &m->consensus->log.replacement.crowded);
-	pending->awaits_saving = !rollback_permits(m, &partitions);
-	return !pending->awaits_saving;
-}
-
 static bool must_flush(const struct mesh *m)
 {
 	const struct causal *c = m->causal;
-	if (needs_room(m))
-		return !c->pending.needs_reset;
-	if (m->held.bytes == 0 || c->pending.needs_reset)
+	if (m->held.bytes == 0 || c->pending.needs_reset || m->consensus != NULL)
 		return false;
 	if (m->held.bytes > c->pending.limit &&
 	    (c->pending.is_full || !pending_is_ready(m) || m->held.bytes > ROUND_BYTES_MAX))
 		return true;
 	if (c->gate.state == MESH_GATE_OPEN)
-		return is_overtaken(m);
+		return false;
 	return c->gate.wants_flush || !partset_is_empty(&c->pending.states.used) ||
 	       (c->gate.state == MESH_GATE_FORCED && !partset_is_empty(&m->paused));
 }
@@ -249,36 +210,30 @@ static bool choose_flushed_shards(struct mesh *m)
 	uint64_t held = 0;
 	for (uint64_t left = c->gate.spared; left != 0; left &= left - 1)
 		held += m->held.items[__builtin_ctzll(left)].len;
-	if (needs_room(m) || c->gate.wants_flush || held > c->pending.limit / 4 * 3)
+	if (c->gate.wants_flush || held > c->pending.limit / 4 * 3)
 		spare_only(m, 0);
 	return c->gate.spared == 0 || held < m->held.bytes;
 }
 
-/* Returns false if it has to wait. */
-static bool flush(struct mesh *m)
+static void flush(struct mesh *m)
 {
 	struct gate *gate = &m->causal->gate;
-	if (gate->state == MESH_GATE_OPEN && !partset_is_empty(&m->paused) && !needs_room(m)) {
+	if (gate->state == MESH_GATE_OPEN && !partset_is_empty(&m->paused)) {
 		m->causal->pending.needs_reset = true; /* they might be refused too */
-		return false;
+		return;
 	}
-	if (!may_merge_in_place(m))
-		return false;
 	if (gate->state == MESH_GATE_OPEN)
 		close_gate(m, "more has arrived than it can hold back");
 	if (gate->state == MESH_GATE_CLOSED && !gate->is_closed && !FAULT_BREAKS("causal.gate"))
-		return false;
+		return;
 	struct vectors writes = { 0 };
 	pending_flush(m, gate->spared, &writes);
 	PARTSET_EACH (p, &writes.used)
 		add_unverified(m, p, stored_get(&writes.of[p]));
 	vectors_free(&writes);
-	if (m->consensus != NULL && gate->spared == 0)
-		room_make(m);
 	gate->has_unanswered_flush = true;
 	if (partset_is_empty(&m->paused))
 		gate->progress_us = m->now.mono_us;
-	return true;
 }
 
 static bool is_covered_by_cuts(const struct mesh *m)
@@ -296,14 +251,15 @@ void gate_step(struct mesh *m)
 	struct causal *c = m->causal;
 	struct gate *gate = &c->gate;
 	look_for_recoveries(m);
-	c->pending.awaits_saving = gate->is_verified = false;
-	if (m->consensus != NULL) {
-		rollback_step(m);
-		room_step(m);
+	gate->is_verified = false;
+	if (m->loading.wants_gate) {
+		close_gate(m, "it loads the primary's data");
+		spare_only(m, 0);
 	}
-	const bool flushes = must_flush(m) && choose_flushed_shards(m),
-		   waits = flushes && !flush(m);
-	gate->wants_flush &= waits && m->consensus != NULL;
+	const bool flushes = must_flush(m) && choose_flushed_shards(m);
+	if (flushes)
+		flush(m);
+	gate->wants_flush = false;
 	if (gate->state == MESH_GATE_OPEN)
 		return;
 	/* Open the gate only after every write merged outside a round has been applied and a cut
@@ -314,12 +270,10 @@ void gate_step(struct mesh *m)
 					    ? log_can_complete(m)
 					    : is_covered_by_cuts(m) || ask_all_members(m);
 	gate->is_verified &= gate->spared == 0 || partset_is_empty(&c->pending.states.used);
-	if (m->consensus == NULL) {
+	if (m->consensus == NULL)
 		time_out(m);
-	} else if (gate_closes(m) && pending_is_ready(m)) { /* the next round completes no cut */
+	else if (gate_closes(m) && pending_is_ready(m)) /* the next round completes no cut */
 		spare_only(m, 0);
-		(void)may_merge_in_place(m);
-	}
 }
 
 bool gate_closes(const struct mesh *m)

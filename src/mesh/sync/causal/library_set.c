@@ -44,6 +44,12 @@ void library_set_stage(struct mesh *m, struct buf *items)
 		wire_put_u8(items, WORKER_LIBRARIES);
 		wire_put_bytes(items, slice_of_buf(&sets->own));
 	}
+	const struct buf *loaded = &m->loading.segment.libraries;
+	if (m->loading.stage == LOAD_COMPLETE && log->round_cut.term != 0 && loaded->len > 0) {
+		wire_put_u8(items, WORKER_LIBRARIES);
+		wire_put_bytes(items, slice_of_buf(loaded));
+		return;
+	}
 	if (log->is_leading || log->round_cut.term == 0 || sets->reached_version == sets->applied)
 		return;
 	sets->in_round = sets->reached_version;

@@ -8,7 +8,11 @@
 
 #include "bulkhead/crdt/delta.h"
 #include "sync/causal/library_set.h"
+#include "sync/causal/pending.h"
 #include "sync/causal/replace.h"
+#include "sync/prefix/intake.h"
+#include "sync/prefix/load.h"
+#include "sync/prefix/redo.h"
 
 const struct queued_cut *cut_queue_first(const struct cut_queue *q)
 {
@@ -32,36 +36,53 @@ static uint64_t *enqueue(struct cut_queue *q, uint64_t index)
 bool log_is_partial(const struct mesh *m)
 {
 	const struct cut_log *log = &m->consensus->log;
-	bool is_partial = !log->is_known || log->is_torn || m->causal->gate.state != MESH_GATE_OPEN;
+	bool is_partial = !log->is_known || log->is_torn || m->causal->gate.state != MESH_GATE_OPEN ||
+			  m->loading.stage != LOAD_IDLE;
 	for (unsigned i = 0; i < m->self.shards; i++)
 		is_partial |= shardpage_is_gated(m->channel[i].page);
 	return is_partial;
 }
 
-bool log_is_overtaken(const struct mesh *m)
-{
-	const struct cut_log *log = &m->consensus->log;
-	return log->committed != 0 &&
-	       cut_precedes(log->cut, (struct cut_id){ log->term, log->committed });
-}
-
 static bool is_mergeable(const struct mesh *m)
 {
-	const struct pending *pending = &m->causal->pending;
-	return m->consensus->log.reached != 0 && !pending->needs_reset && !pending->awaits_saving &&
-	       partset_is_empty(&pending->states.used);
+	return m->consensus->log.reached != 0 && !m->causal->pending.needs_reset &&
+	       !redo_is_in_use(m);
 }
 
 bool log_can_complete(const struct mesh *m)
 {
-	const struct rollback *rollback = &m->causal->rollback;
-	if ((m->consensus->log.accepts_torn && !rollback->is_torn) || rollback->is_restored)
+	if (m->loading.stage != LOAD_IDLE)
+		return m->loading.stage == LOAD_COMPLETE;
+	if (m->consensus->log.accepts_torn)
 		return true;
 	for (unsigned p = 0; p < BH_PARTITIONS && is_mergeable(m); p++) {
 		if (!stored_includes(&m->held.safe.of[p], &m->partition[p].applied))
 			return false;
 	}
 	return is_mergeable(m);
+}
+
+static bool has_exactly_a_cut(const struct mesh *m)
+{
+	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
+		if (!stored_includes(&m->held.safe.of[p], &m->partition[p].fed))
+			return false;
+	}
+	return m->consensus->log.reached != 0 && replace_is_fed(m);
+}
+
+void log_use_file(struct mesh *m)
+{
+	const struct cut_log *log = &m->consensus->log;
+	const struct pending *pending = &m->causal->pending;
+	if (pending->needs_reset)
+		return;
+	if (m->held.bytes > pending->limit &&
+	    (pending->is_full || !pending_is_ready(m) || m->held.bytes > ROUND_BYTES_MAX))
+		(void)intake_prepare_copy(m);
+	if (m->redo.is_open && has_exactly_a_cut(m))
+		(void)redo_seal(m, (struct cut_id){ log->term, log->reached },
+				slice_of_buf(&m->causal->libraries.reached));
 }
 
 bool log_wants_round(const struct mesh *m)
@@ -73,7 +94,7 @@ bool log_wants_round(const struct mesh *m)
 	       m->causal->gate.state == MESH_GATE_OPEN;
 }
 
-void log_begin_round(struct mesh *m, bool merges)
+void log_begin_round(struct mesh *m)
 {
 	struct cut_log *log = &m->consensus->log;
 	uint64_t index = 0;
@@ -82,11 +103,10 @@ void log_begin_round(struct mesh *m, bool merges)
 	else if (is_mergeable(m) && !m->causal->own.closes)
 		index = log->reached;
 	log->round_cut = (struct cut_id){ index != 0 ? log->term : 0, index };
+	if (m->loading.stage == LOAD_COMPLETE && !m->causal->own.closes)
+		log->round_cut = m->loading.segment.cut;
 	log->round_leads = log->leads;
 	log->wants_cut = false;
-	if (merges)
-		replace_note_sent(m, 0);
-	replace_begin_round(m);
 }
 
 static void read_cut(struct mesh *m)
@@ -126,7 +146,8 @@ bool log_end_round(struct mesh *m)
 	read_cut(m);
 	const bool is_held = cut.term != 0 && cut.term == log->term &&
 			     !cut_precedes(log->cut, cut) && !log->is_torn;
-	replace_end_round(m, is_held);
+	if (m->loading.stage == LOAD_COMPLETE && !m->causal->own.closes)
+		load_note_logged(m);
 	if (is_held)
 		library_set_note_held(m);
 	if (is_held) /* also for the same cut again: its messages may come in a later round */

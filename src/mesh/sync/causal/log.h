@@ -11,17 +11,17 @@ bool log_is_partial(const struct mesh *m);
 /* Returns true if the next round can bring the shards to the cut that was reached last. */
 bool log_can_complete(const struct mesh *m);
 
+/* Between rounds: begins a segment of the redo file if too much is held, and ends it at a cut. */
+void log_use_file(struct mesh *m);
+
 bool log_wants_round(const struct mesh *m);
 /* Sets `round_cut` and `round_leads`. */
-void log_begin_round(struct mesh *m, bool merges);
+void log_begin_round(struct mesh *m);
 /* Returns true if the round has made a cut for the replicas. */
 bool log_end_round(struct mesh *m);
 
 /* Returns the first cut, or NULL. */
 const struct queued_cut *cut_queue_first(const struct cut_queue *q);
 void cut_queue_pop(struct cut_queue *q);
-
-/* Returns true if a majority is known to hold a later cut, so that no election needs this one. */
-bool log_is_overtaken(const struct mesh *m);
 
 #endif

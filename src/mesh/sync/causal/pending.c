@@ -5,9 +5,10 @@
 #include "sync/causal/pending.h"
 
 #include "sync/causal/cuts.h"
-#include "sync/causal/log.h"
 #include "sync/causal/replace.h"
 #include "sync/held.h"
+#include "sync/prefix/intake.h"
+#include "sync/prefix/redo.h"
 #include "sync/repair.h"
 #include "transport/channel.h"
 #include "util/containers.h"
@@ -34,25 +35,14 @@ void pending_limit_feeding(struct mesh *m)
 		uint64_t bytes = 0;
 		if (pending->needs_reset || m->held.bytes > pending->limit)
 			bytes = OUTPUT_BYTES_MAX;
+		else if (redo_is_behind(&m->redo))
+			bytes = WINDOW_BYTES;
 		else if (pending_is_ready(m) && m->held.items[i].len >= WINDOW_BYTES)
 			bytes = WINDOW_BYTES;
 		if (bytes < m->channel[i].deferred_bytes)
 			wake_in(m, 0);
 		m->channel[i].deferred_bytes = bytes;
 	}
-}
-
-/* Beyond the limit, a replica that the majority needs has to save every partition that it changes.
- * That can take far longer than merging the writes, so it holds more of them first. Each shard's
- * share must still fit in a round. */
-void pending_choose_limit(struct mesh *m)
-{
-	struct pending *pending = &m->causal->pending;
-	bool is_high = m->consensus != NULL && m->causal->gate.state == MESH_GATE_OPEN &&
-		       !log_is_overtaken(m);
-	for (unsigned i = 0; i < m->self.shards; i++)
-		is_high &= m->held.items[i].len <= pool_rule(POOL_CAUSAL_PENDING)->bytes_max;
-	pending->limit = is_high ? pending->high_limit : pending->low_limit;
 }
 
 /* A diff is for the partition as the worker has it, without the deltas that wait here. */
@@ -68,20 +58,21 @@ bool causal_defer(struct mesh *m, enum worker_message type, struct slice item)
 {
 	if (m->causal == NULL)
 		return false;
+	if (m->consensus != NULL) {
+		intake_hold(m, type, item);
+		return true;
+	}
 	struct pending *pending = &m->causal->pending;
 	struct worker_channel *channel = m->partition[item.ptr[0]].channel;
 	struct buf *items = &m->held.items[channel->shard];
 	size_t before = items->len;
 	held_add(&m->held, channel->shard, type, item);
-	if (type == WORKER_STATE_PUT && m->consensus == NULL && state_is_reference(item))
+	if (type == WORKER_STATE_PUT && state_is_reference(item))
 		move_to_front(items, before);
-	if (items->len > pool_rule(POOL_CAUSAL_PENDING)->bytes_max)
-		pending_choose_limit(m);
 	if (type == WORKER_STATE_PUT && !FAULT_BREAKS("causal.state")) {
 		struct vector v;
 		writes_of(type, item, &v);
 		vectors_join(&pending->states, item.ptr[0], &v);
-		replace_note_state(m, item.ptr[0]);
 		pending->states_us = m->now.mono_us;
 	}
 	if (m->held.bytes > pending->limit)
@@ -108,7 +99,7 @@ bool pending_is_ready(const struct mesh *m)
 {
 	const struct causal *c = m->causal;
 	return m->held.has_news && m->held.bytes > 0 && !c->pending.needs_reset &&
-	       !c->pending.awaits_saving && partset_is_empty(&c->pending.states.used);
+	       !redo_is_in_use(m) && partset_is_empty(&c->pending.states.used);
 }
 
 static void drop_items(struct mesh *m, uint64_t spared)
@@ -143,15 +134,22 @@ void pending_flush(struct mesh *m, uint64_t spared, struct vectors *writes)
 		}
 	}
 	drop_items(m, spared);
-	if (m->consensus != NULL)
-		replace_note_sent(m, spared);
 }
 
+/* A strong primary loses no write within its term, so a segment outlasts a link to it. */
 void pending_reset(struct mesh *m)
 {
-	drop_items(m, 0);
 	vectors_free(&m->held.safe);
 	m->causal->pending.needs_reset = false;
+	for (unsigned i = 0; i < m->links; i++)
+		cuts_reset(m->link[i]);
+	if (m->consensus != NULL)
+		m->consensus->log.reached = 0;
+	if (m->redo.is_open)
+		return;
+	drop_items(m, 0);
+	redo_discard(&m->redo);
+	memset(m->intake.large, 0, sizeof(m->intake.large));
 	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
 		struct mesh_partition *part = &m->partition[p];
 		if (stored_includes(&part->applied, &part->fed))
@@ -159,8 +157,6 @@ void pending_reset(struct mesh *m)
 		stored_set(&part->fed, stored_get(&part->applied));
 		repair_cancel(m, p);
 	}
-	for (unsigned i = 0; i < m->links; i++)
-		cuts_reset(m->link[i]);
 	if (m->consensus != NULL)
 		replace_reset(m);
 }
@@ -174,7 +170,7 @@ void pending_review_states(struct mesh *m)
 	}
 	if (partset_is_empty(&pending->states.used))
 		return;
-	if (!partset_is_empty(&m->repairing) || pending->awaits_saving)
+	if (!partset_is_empty(&m->repairing))
 		pending->states_us = m->now.mono_us;
 	/* Their source makes no cuts, and they would hold up all other peers' writes. */
 	pending->needs_reset |= elapsed_us(m, pending->states_us) > STALL_US;

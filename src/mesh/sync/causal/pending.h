@@ -17,7 +17,6 @@ bool pending_is_ready(const struct mesh *m);
 void pending_flush(struct mesh *m, uint64_t spared, struct vectors *writes);
 /* Forgets all items and cuts; repair fetches the writes again. No merge may be under way. */
 void pending_reset(struct mesh *m);
-void pending_choose_limit(struct mesh *m);
 void pending_review_states(struct mesh *m);
 void pending_limit_feeding(struct mesh *m);
 

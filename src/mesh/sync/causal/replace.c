@@ -1,8 +1,8 @@
 /* Strong mode: the counterpart of truncating a log. Writes that a new primary lacks are
  * uncommitted, and merging cannot undo them, so a replica replaces each partition that may have
- * some by the primary's state.
+ * some by the primary's copy.
  *
- *   due ──the state arrives──▶ pending ──▶ sent ──a round begins──▶ in_round ──it ends──▶ done
+ *   due ──the copy is in the redo file──▶ filed ──the load begins──▶ done
  *
  * Vectors can be compared only within the history of one primary: a node that leads twice extends
  * its span over its own uncommitted writes. So the test depends on the term of the replica's latest
@@ -22,6 +22,7 @@
 #include "bulkhead/crdt/delta.h"
 #include "bulkhead/crdt/relocate.h"
 #include "sync/causal/log.h"
+#include "sync/prefix/redo.h"
 #include "transport/connection.h"
 #include "util/events.h"
 
@@ -41,7 +42,7 @@ bool replace_is_unfinished(const struct mesh *m, unsigned p)
 	if (m->consensus == NULL)
 		return false;
 	const struct replacement *r = &m->consensus->log.replacement;
-	return partset_has(&r->due, p) || partset_has(&r->pending, p) || partset_has(&r->sent, p);
+	return partset_has(&r->due, p) || partset_has(&r->filed, p);
 }
 
 bool replace_is_fed(const struct mesh *m)
@@ -50,48 +51,12 @@ bool replace_is_fed(const struct mesh *m)
 	return r->is_planned && partset_is_empty(&r->due);
 }
 
-void replace_note_state(struct mesh *m, unsigned p)
+void replace_note_copy(struct mesh *m, unsigned p)
 {
 	if (!replace_is_due(m, p))
 		return;
 	partset_remove(&m->consensus->log.replacement.due, p);
-	partset_add(&m->consensus->log.replacement.pending, p);
-}
-
-/* The cut that was reached has relied on the partition, and an idle primary makes no other. */
-void replace_add(struct mesh *m, unsigned p)
-{
-	struct cut_log *log = &m->consensus->log;
-	partset_add(&log->replacement.due, p);
-	stored_free(&m->partition[p].fed);
-	log->reached = 0;
-	log->source->cuts->ask++;
-	m->is_repair_due = true;
-	wake_in(m, 0);
-}
-
-void replace_note_sent(struct mesh *m, uint64_t spared)
-{
-	struct replacement *r = &m->consensus->log.replacement;
-	PARTSET_EACH (p, &r->pending) {
-		if (spared >> m->partition[p].channel->shard & 1)
-			continue;
-		partset_add(&r->sent, p);
-		partset_remove(&r->pending, p);
-	}
-}
-
-void replace_begin_round(struct mesh *m)
-{
-	struct replacement *r = &m->consensus->log.replacement;
-	r->in_round = r->sent;
-}
-
-void replace_end_round(struct mesh *m, bool has_reached_cut)
-{
-	struct replacement *r = &m->consensus->log.replacement;
-	if (has_reached_cut || !m->causal->pending.needs_reset)
-		r->sent = partset_without(r->sent, &r->in_round);
+	partset_add(&m->consensus->log.replacement.filed, p);
 }
 
 static void restart_feeding(struct mesh *m)
@@ -110,18 +75,16 @@ static void restart_feeding(struct mesh *m)
 
 void replace_reset(struct mesh *m)
 {
-	struct cut_log *log = &m->consensus->log;
-	struct replacement *r = &log->replacement;
-	partset_join(&r->due, &r->pending);
-	partset_join(&r->due, &r->sent);
-	log->reached = 0;
-	r->pending = r->sent = r->in_round = (struct partset){ 0 };
+	struct replacement *r = &m->consensus->log.replacement;
+	partset_join(&r->due, &r->filed);
+	r->filed = (struct partset){ 0 };
 	restart_feeding(m);
 }
 
 void replace_note_loss(struct mesh *m)
 {
 	m->consensus->log.replacement = (struct replacement){ 0 };
+	redo_discard(&m->redo);
 	m->causal->pending.needs_reset = true;
 }
 
@@ -182,8 +145,7 @@ void replace_plan(struct mesh *m)
 	struct partset ahead = { 0 }, relocated = { 0 }, different;
 	if (r->is_planned || r->is_refused || log->source == NULL ||
 	    !log->source->consensus.has_base || !log->is_known || log->led != 0 ||
-	    m->causal->pending.needs_reset || m->causal->gate.has_unanswered_flush ||
-	    !log->source->report.has_arrived || m->causal->rollback.stage == ROLLBACK_RESTORING)
+	    m->causal->pending.needs_reset || !log->source->report.has_arrived || redo_is_in_use(m))
 		return;
 	struct wire in = wire_of(slice_of_buf(&log->source->consensus.base));
 	const uint64_t base_term = wire_varint(&in);

@@ -11,22 +11,17 @@ bool replace_blocks(const struct mesh *m, unsigned p);
 bool replace_is_due(const struct mesh *m, unsigned p);
 /* Returns true if the worker's vector may name uncommitted writes. */
 bool replace_is_unfinished(const struct mesh *m, unsigned p);
-/* A state is now pending. */
-void replace_note_state(struct mesh *m, unsigned p);
+/* The partition's copy is in the redo file. */
+void replace_note_copy(struct mesh *m, unsigned p);
 
 /* Between rounds: finds the partitions to replace, once the primary's base has arrived. */
 void replace_plan(struct mesh *m);
-/* Makes a partition due, whose data is being dropped. No item may be pending. */
-void replace_add(struct mesh *m, unsigned p);
-/* Returns true if every state that is needed is at least pending. */
+/* Returns true if every copy that is needed has arrived. */
 bool replace_is_fed(const struct mesh *m);
-/* The pending states have gone to the workers, except those of the `spared` shards. */
-void replace_note_sent(struct mesh *m, uint64_t spared);
-void replace_begin_round(struct mesh *m);
-void replace_end_round(struct mesh *m, bool has_reached_cut);
 /* The pending items are dropped, and `fed` starts over. */
 void replace_reset(struct mesh *m);
-/* The shards may be back at their uncommitted writes, after a recovery from files or a rollback. */
+/* The shards may be back at their uncommitted writes, after a recovery from files or a
+ * failed load. */
 void replace_note_loss(struct mesh *m);
 
 #endif

@@ -16,6 +16,7 @@
 #include "bulkhead/mesh/file.h"
 #include "bulkhead/store/gate.h"
 #include "membership/reach.h"
+#include "state/causal.h"
 #include "sync/held.h"
 #include "sync/prefix/integrity.h"
 #include "sync/prefix/load.h"
@@ -26,8 +27,6 @@
 #include "sync/spool.h"
 #include "transport/channel.h"
 #include "util/events.h"
-
-#define ROUND_BYTES_MAX (SHARDPAGE_STAGING_BYTES / 8 * 7)
 
 void intake_open(struct mesh *m)
 {
@@ -49,7 +48,7 @@ void intake_free(struct mesh *m)
 
 static bool can_start_round(const struct mesh *m)
 {
-	return m->round.stage == ROUND_IDLE && !m->redo.is_open && !m->redo.is_sealed &&
+	return m->round.stage == ROUND_IDLE && !redo_is_in_use(m) &&
 	       m->integrity.state == DATA_WHOLE;
 }
 
@@ -71,14 +70,17 @@ static void limit_feeding(struct mesh *m, struct worker_channel *channel)
 	channel->deferred_bytes = stops ? WINDOW_BYTES : 0;
 }
 
-static void hold(struct mesh *m, unsigned type, struct slice item)
+void intake_hold(struct mesh *m, unsigned type, struct slice item)
 {
 	struct worker_channel *channel = m->partition[item.ptr[0]].channel;
 	if (m->redo.is_open)
 		redo_add(&m->redo, type, item);
 	else
 		held_add(&m->held, channel->shard, type, item);
-	limit_feeding(m, channel);
+	if (m->causal == NULL || m->redo.is_open)
+		limit_feeding(m, channel);
+	else if (m->held.bytes > m->causal->pending.limit)
+		channel->deferred_bytes = OUTPUT_BYTES_MAX;
 }
 
 /* The pieces are held too, so that the redo file has all of a large delta. */
@@ -91,11 +93,11 @@ bool intake_hold_delta(struct mesh *m, const struct delta *delta, struct slice b
 		return false;
 	if (delta->form != DELTA_PIECE) {
 		large->received = 0;
-		hold(m, WORKER_DELTAS, bytes);
+		intake_hold(m, WORKER_DELTAS, bytes);
 	} else if (delta->offset <= large->received &&
 		   delta->offset + delta->ops.len > large->received) {
 		large->received = delta->offset + delta->ops.len;
-		hold(m, HELD_PIECE, bytes);
+		intake_hold(m, HELD_PIECE, bytes);
 	}
 	return true;
 }
@@ -106,7 +108,7 @@ bool intake_hold_message(struct mesh *m, struct slice message)
 	if (!prefix_holds(m) || (!prefix_has_writes(m) && m->round.stage != ROUND_RUNNING &&
 				 m->loading.stage == LOAD_IDLE))
 		return false;
-	hold(m, WORKER_PUBLISH, message);
+	intake_hold(m, WORKER_PUBLISH, message);
 	return true;
 }
 
@@ -119,7 +121,7 @@ bool intake_is_idle(const struct mesh *m)
 
 bool intake_is_busy(const struct mesh *m)
 {
-	return m->causal == NULL && (m->round.stage == ROUND_RUNNING || redo_is_behind(&m->redo));
+	return (m->causal == NULL && m->round.stage == ROUND_RUNNING) || redo_is_behind(&m->redo);
 }
 
 static const struct partset *held_partitions(const struct mesh *m)
@@ -136,14 +138,6 @@ static void send_messages(const struct held *held, struct worker_channel *channe
 		const struct slice item = wire_bytes(&in);
 		if (type == WORKER_PUBLISH && channel->is_ready)
 			channel_put(channel, type, item);
-	}
-}
-
-static void cancel_copies(struct mesh *m)
-{
-	PARTSET_EACH (p, &m->repairing) {
-		if (m->partition[p].repair.is_for_file)
-			repair_cancel(m, p);
 	}
 }
 
@@ -164,7 +158,6 @@ static void drop(struct mesh *m)
 		send_messages(&m->held, &m->channel[i]);
 		held_clear(&m->held, &m->channel[i]);
 	}
-	cancel_copies(m);
 	redo_discard(&m->redo);
 	peer_cuts_forget(m);
 	memset(in->large, 0, sizeof(in->large));
@@ -194,20 +187,13 @@ bool intake_prepare_copy(struct mesh *m)
 		return true;
 	if (m->integrity.state == DATA_TORN || m->round.stage == ROUND_ABANDONED)
 		return false;
+	if (m->consensus != NULL)
+		return m->redo.has_file && !m->causal->pending.needs_reset && redo_open(m);
 	if (m->redo.has_file && (has_data(m) || m->round.stage == ROUND_RUNNING))
 		return redo_open(m);
 	if (m->round.stage == ROUND_IDLE) {
 		tear(m);
 		m->integrity.was_empty = !has_data(m);
-	}
-	return false;
-}
-
-static bool is_copying(const struct mesh *m)
-{
-	PARTSET_EACH (p, &m->repairing) {
-		if (m->partition[p].repair.is_for_file)
-			return true;
 	}
 	return false;
 }
@@ -218,7 +204,7 @@ static void review_sources(struct mesh *m)
 	struct intake *in = &m->intake;
 	bool hears_peer = false;
 	const bool is_empty = partset_is_empty(held_partitions(m));
-	if (m->redo.is_open && is_empty ? is_copying(m)
+	if (m->redo.is_open && is_empty ? redo_awaits_copy(m)
 					: peer_cuts_can_complete(m, held_partitions(m))) {
 		in->unnamed_us = 0;
 		return;
@@ -365,10 +351,10 @@ static void review_role(struct mesh *m)
 
 static void seal(struct mesh *m)
 {
-	if (m->round.stage != ROUND_IDLE || partset_is_empty(held_partitions(m)) || is_copying(m) ||
-	    !peer_cuts_are_complete(m, held_partitions(m)) || !redo_seal(m))
+	if (m->round.stage != ROUND_IDLE || partset_is_empty(held_partitions(m)) ||
+	    !peer_cuts_are_complete(m, held_partitions(m)))
 		return;
-	memset(m->intake.large, 0, sizeof(m->intake.large));
+	(void)redo_seal(m, (struct cut_id){ 0 }, (struct slice){ 0 });
 }
 
 static void note_write_error(struct mesh *m, int error)
@@ -385,7 +371,12 @@ static void note_write_error(struct mesh *m, int error)
 		(void)vector_join(&wanted, stored_get(&m->partition[p].repair.goal));
 		repair_pause(m, p, REFUSAL_DISK, &wanted, true);
 	}
-	drop(m);
+	if (m->consensus == NULL) {
+		drop(m);
+		return;
+	}
+	redo_discard(&m->redo);
+	m->causal->pending.needs_reset = true;
 }
 
 /* What is safe goes first, so that a failed primary's last complete cuts are kept. */
@@ -400,11 +391,9 @@ static void advance(struct mesh *m)
 		(void)intake_prepare_copy(m);
 }
 
-void intake_step(struct mesh *m, bool is_tick)
+static void step_rounds(struct mesh *m, bool is_tick)
 {
 	struct intake *in = &m->intake;
-	if (m->causal != NULL)
-		return;
 	review_role(m);
 	review_last_round(m);
 	if (in->must_drop && m->round.stage != ROUND_RUNNING)
@@ -419,13 +408,19 @@ void intake_step(struct mesh *m, bool is_tick)
 		review_sources(m);
 	if (in->must_drop && m->round.stage != ROUND_RUNNING)
 		wake_in(m, 0);
+}
+
+void intake_step(struct mesh *m, bool is_tick)
+{
+	if (m->causal == NULL)
+		step_rounds(m, is_tick);
 	const int error = redo_step(m);
 	if (error != 0)
 		note_write_error(m, error);
 	load_step(m);
 	integrity_step(m);
-	in->has_orphans &= !intake_is_idle(m);
-	for (unsigned i = 0; i < m->self.shards; i++)
+	m->intake.has_orphans &= !intake_is_idle(m);
+	for (unsigned i = 0; i < m->self.shards && m->causal == NULL; i++)
 		limit_feeding(m, &m->channel[i]);
 	BH_ASSERT(!m->redo.is_open || m->held.bytes == 0);
 }

@@ -7,7 +7,9 @@
 void intake_open(struct mesh *m);
 void intake_free(struct mesh *m);
 
-/* While prefix_holds(). Returns false for the stub of a delta whose pieces are not all there. */
+/* While prefix_holds(). `type` is that of an item of struct held. */
+void intake_hold(struct mesh *m, unsigned type, struct slice item);
+/* Likewise. Returns false for the stub of a delta whose pieces are not all there. */
 bool intake_hold_delta(struct mesh *m, const struct delta *delta, struct slice bytes);
 /* Returns false if the message can go to the worker at once. */
 bool intake_hold_message(struct mesh *m, struct slice message);

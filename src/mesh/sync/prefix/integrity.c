@@ -78,7 +78,8 @@ static void record_whole(struct mesh *m, struct integrity *own)
 	own->members_version = ++m->members.version;
 }
 
-/* What a primary has is a cut by definition. In other modes there are none. */
+/* What a primary has is a cut by definition. Strong mode has its gate for partial data, and other
+ * modes have no cuts. */
 void integrity_step(struct mesh *m)
 {
 	struct integrity *own = &m->integrity;

@@ -15,6 +15,7 @@
 
 #include "bulkhead/base/panic.h"
 #include "bulkhead/crdt/copy.h"
+#include "state/causal.h"
 #include "state/lookup.h"
 #include "sync/prefix/integrity.h"
 #include "sync/prefix/segment.h"
@@ -47,6 +48,8 @@ void load_begin(struct mesh *m, struct segment *segment)
 	BH_ASSERT(load->stage == LOAD_IDLE && m->integrity.state == DATA_WHOLE);
 	take_segment(m, segment);
 	load->has_messages = true;
+	if (m->consensus != NULL)
+		m->consensus->log.replacement.filed = (struct partset){ 0 };
 	load->changed = load->missing;
 	PARTSET_EACH (p, &load->segment.goals.used)
 		(void)load_filter_vector(load, p, stored_get(&m->partition[p].applied));
@@ -64,7 +67,9 @@ const struct vector *load_filter_vector(struct loading *load, unsigned p, const 
 		return v;
 	vectors_remove(&load->worker, p);
 	vectors_join(&load->worker, p, v);
-	if (vector_includes(v, stored_get(&load->segment.goals.of[p])))
+	/* In strong mode a partition that is ahead has writes that were never committed. */
+	const struct vector *goal = stored_get(&load->segment.goals.of[p]);
+	if (vector_includes(v, goal) && (load->segment.cut.term == 0 || vector_includes(goal, v)))
 		partset_remove(&load->missing, p);
 	else
 		partset_add(&load->missing, p);
@@ -96,6 +101,7 @@ static void end_load(struct mesh *m, enum data_state state)
 	segment_free(&load->scanned);
 	fifo_free(&load->unread);
 	load->stage = LOAD_IDLE;
+	load->wants_gate = false;
 	load->missing = (struct partset){ 0 };
 	load->refusal = REFUSAL_NONE;
 	integrity_set(m, state);
@@ -103,21 +109,29 @@ static void end_load(struct mesh *m, enum data_state state)
 	wake_in(m, 0);
 }
 
-/* The node goes by the workers' vectors again, which have shrunk. */
-static void give_up(struct mesh *m, const char *cause)
+static void use_workers_vectors(struct mesh *m)
 {
 	struct loading *load = &m->loading;
+	load->changed = partset_common(load->worker.used, &load->segment.goals.used);
+	PARTSET_EACH (p, &load->changed)
+		stored_free(&m->partition[p].fed);
+	load->has_failed = true;
+}
+
+static void give_up(struct mesh *m, const char *cause)
+{
 	events_log(m, true,
 		   "cannot load " REDO_FILE_NAME ": %s; clients wait until a peer has sent the data "
 		   "again",
 		   cause);
-	load->has_failed = true;
-	partset_join(&load->changed, &load->worker.used);
-	load->changed = partset_common(load->changed, &load->segment.goals.used);
-	PARTSET_EACH (p, &load->changed)
-		stored_free(&m->partition[p].fed);
-	m->intake.must_drop = true;
+	use_workers_vectors(m);
 	end_load(m, DATA_TORN);
+}
+
+void load_note_logged(struct mesh *m)
+{
+	BH_ASSERT(m->loading.stage == LOAD_COMPLETE);
+	end_load(m, DATA_WHOLE);
 }
 
 void load_free(struct loading *load)
@@ -130,7 +144,7 @@ void load_free(struct loading *load)
 
 /* ---- reading ---- */
 
-static enum record_result read_record(struct loading *load, struct rollback_file *f)
+static enum record_result read_record(struct loading *load, struct record_file *f)
 {
 	struct slice record;
 	if (f->state != FILE_IDLE)
@@ -144,18 +158,18 @@ static enum record_result read_record(struct loading *load, struct rollback_file
 /* Returns false if the item is malformed. */
 static bool scan_item(struct loading *load, unsigned type, struct slice item)
 {
-	struct wire in = wire_of(item);
 	if (type != SEGMENT_END)
 		return type != SEGMENT_GOAL || segment_read_goal(&load->scanned, item);
-	load->scanned.begin = wire_u64(&in);
+	if (!segment_read_end(&load->scanned, item))
+		return false;
 	load->scanned.end = load->offset;
 	segment_move(&load->segment, &load->scanned);
-	return !in.is_bad;
+	return true;
 }
 
 /* Returns false while the file has more. What follows the last end is the beginning of a segment,
  * or is damaged. */
-static bool find_last_segment(struct loading *load, struct rollback_file *f)
+static bool find_last_segment(struct loading *load, struct record_file *f)
 {
 	enum record_result result;
 	while ((result = read_record(load, f)) == RECORD_READ) {
@@ -173,7 +187,7 @@ static bool find_last_segment(struct loading *load, struct rollback_file *f)
 /* The last process may not have synced the segment. */
 static void scan(struct mesh *m, struct loading *load)
 {
-	struct rollback_file *f = &m->redo.file;
+	struct record_file *f = &m->redo.file;
 	if (f->end == 0 && !find_last_segment(load, f))
 		return;
 	f->end = load->segment.end;
@@ -197,12 +211,37 @@ static void put_drop(struct worker_channel *channel, const struct segment *s, un
 	channel_put(channel, WORKER_LOAD_DROP, slice_of_buf(&channel->chunk));
 }
 
+/* Strong mode: an earlier process may have finished the load, and taken later cuts since. */
+static bool is_obsolete(const struct mesh *m, const struct segment *s)
+{
+	bool is_logged = true;
+	for (unsigned i = 0; i < m->self.shards; i++) {
+		const struct shardpage *page = m->channel[i].page;
+		if (cut_precedes(s->cut, page->cut))
+			return true;
+		is_logged &= !cut_precedes(page->cut, s->cut) && !shardpage_is_gated(page);
+	}
+	return is_logged && partset_is_empty(&m->loading.missing);
+}
+
+/* In strong mode a round first closes the gate, so that the WALs say that the data is partial. */
+static bool may_begin(struct mesh *m, struct loading *load)
+{
+	if (!integrity_is_recorded(m) || m->now.mono_us < load->due_us ||
+	    m->round.stage != ROUND_IDLE)
+		return false;
+	if (m->consensus != NULL && is_obsolete(m, &load->segment)) {
+		use_workers_vectors(m);
+		end_load(m, DATA_WHOLE);
+		return false;
+	}
+	load->wants_gate = true;
+	return m->consensus == NULL || (m->causal->gate.is_closed && m->causal->gate.spared == 0);
+}
+
 static void begin_pass(struct mesh *m, struct loading *load)
 {
 	const struct segment *s = &load->segment;
-	if (!integrity_is_recorded(m) || m->now.mono_us < load->due_us ||
-	    m->round.stage != ROUND_IDLE)
-		return;
 	load->stage = LOAD_READING;
 	load->offset = s->begin;
 	fifo_free(&load->unread);
@@ -282,27 +321,40 @@ static void read_pass(struct mesh *m, struct loading *load)
 	wake_in(m, 1);
 }
 
-static bool hears_primary(const struct mesh *m)
+/* The file may have the only copy of its writes, so it is kept unless another node has them. */
+static bool is_dispensable(const struct mesh *m)
 {
 	const struct peer_link *l = link_of_node(m, m->members.table.primary[0].node_id);
+	if (m->consensus != NULL && m->consensus->log.committed == 0)
+		return false;
+	if (m->consensus != NULL)
+		return cut_precedes(m->consensus->log.cut,
+				    (struct cut_id){ m->consensus->log.term, m->consensus->log.committed });
 	return l != NULL && !partset_is_empty(&l->primary.stance.writing) &&
 	       elapsed_us(m, l->stream->received_us) < SILENCE_US;
 }
 
-/* The file may have the only copy of its writes, so it is kept while nobody else leads. */
+static bool is_forced(const struct mesh *m)
+{
+	return m->consensus != NULL
+		       ? m->consensus->log.accepts_torn
+		       : is_primary(m, 0) && m->members.table.primary[0].reason == REASON_FORCED;
+}
+
 static void end_pass(struct mesh *m, struct loading *load)
 {
 	const enum refusal refusal = load->refusal;
 	const bool may_pass =
 		refusal == REFUSAL_MEMORY || refusal == REFUSAL_DISK || refusal == REFUSAL_CLOCK;
-	const bool is_forced = is_primary(m, 0) && m->members.table.primary[0].reason == REASON_FORCED;
 	if (partset_is_empty(&load->missing)) {
-		end_load(m, DATA_WHOLE);
+		load->stage = LOAD_COMPLETE;
+		if (m->consensus == NULL)
+			end_load(m, DATA_WHOLE);
 		return;
 	}
 	load->vain_passes += partset_count(&load->missing) >= load->missing_before;
-	if (!may_pass || is_forced ||
-	    (refusal == REFUSAL_MEMORY && load->vain_passes >= VAIN_PASSES_MAX && hears_primary(m))) {
+	if (!may_pass || is_forced(m) ||
+	    (refusal == REFUSAL_MEMORY && load->vain_passes >= VAIN_PASSES_MAX && is_dispensable(m))) {
 		give_up(m, refusal_text(refusal != REFUSAL_NONE ? refusal : REFUSAL_GAP));
 		return;
 	}
@@ -312,12 +364,30 @@ static void end_pass(struct mesh *m, struct loading *load)
 	load->due_us = m->now.mono_us + (RETRY_US << min_u64(load->vain_passes, VAIN_PASSES_MAX));
 }
 
+/* A strong primary holds its replies for as long as a majority acknowledges pieces, of any copy. */
+static void report_progress(struct mesh *m, struct loading *load)
+{
+	struct peer_link *l = m->consensus != NULL ? m->consensus->log.source : NULL;
+	if (l == NULL || elapsed_us(m, load->reported_us) < TICK_US ||
+	    !link_has_room(l, OUTPUT_BYTES_MAX))
+		return;
+	load->reported_us = m->now.mono_us;
+	const size_t begin = peer_begin(link_out(l), PEER_COPY_ACK);
+	wire_put_u8(link_out(l), 0);
+	wire_put_varint(link_out(l), 0); /* no attempt has that number */
+	wire_put_u64(link_out(l), 0);
+	wire_put_varint(link_out(l), 0);
+	wire_end_section(link_out(l), begin);
+}
+
 void load_step(struct mesh *m)
 {
 	struct loading *load = &m->loading;
+	if (load->stage == LOAD_READING && load->vain_passes == 0)
+		report_progress(m, load);
 	if (load->stage == LOAD_SCANNING)
 		scan(m, load);
-	if (load->stage == LOAD_PAUSED)
+	if (load->stage == LOAD_PAUSED && may_begin(m, load))
 		begin_pass(m, load);
 	if (load->stage == LOAD_READING)
 		read_pass(m, load);

@@ -11,6 +11,8 @@ const struct vector *load_filter_vector(struct loading *load, unsigned p, const 
 const struct vector *load_vector(const struct loading *load, unsigned p);
 /* Returns false if the refused write was not of the segment. */
 bool load_note_refusal(struct loading *load, unsigned p, enum refusal refusal);
+/* Strong mode, in LOAD_COMPLETE: all shards have logged the segment's cut. */
+void load_note_logged(struct mesh *m);
 void load_close_channel(struct loading *load);
 void load_step(struct mesh *m);
 void load_free(struct loading *load);

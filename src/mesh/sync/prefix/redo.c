@@ -93,11 +93,20 @@ static void end_segment(struct redo *r)
 	memset(r->copy, 0, sizeof(r->copy));
 }
 
-bool redo_seal(struct mesh *m)
+bool redo_awaits_copy(const struct mesh *m)
+{
+	PARTSET_EACH (p, &m->repairing) {
+		if (m->partition[p].repair.is_for_file)
+			return true;
+	}
+	return false;
+}
+
+bool redo_seal(struct mesh *m, struct cut_id cut, struct slice libraries)
 {
 	struct redo *r = &m->redo;
 	BH_ASSERT(r->is_open && m->round.stage == ROUND_IDLE);
-	if (m->loading.stage != LOAD_IDLE)
+	if (m->loading.stage != LOAD_IDLE || redo_awaits_copy(m))
 		return false;
 	if (!are_wals_durable(m, r)) {
 		wake_in(m, BATCH_US); /* no event tells of the sync's end */
@@ -105,6 +114,9 @@ bool redo_seal(struct mesh *m)
 	}
 	PARTSET_EACH (p, &r->segment.goals.used)
 		stored_set(&r->segment.goals.of[p], stored_get(&m->partition[p].fed));
+	r->segment.cut = cut;
+	buf_append(&r->segment.libraries, libraries.ptr, libraries.len);
+	memset(m->intake.large, 0, sizeof(m->intake.large)); /* their pieces stay in this one */
 	segment_put_end(&r->segment, &r->unwritten.buf);
 	end_segment(r);
 	r->is_sealed = true;
@@ -133,7 +145,7 @@ static bool is_obsolete(const struct mesh *m)
 int redo_step(struct mesh *m)
 {
 	struct redo *r = &m->redo;
-	struct rollback_file *f = &r->file;
+	struct record_file *f = &r->file;
 	if (!r->has_file || f->state != FILE_IDLE)
 		return 0;
 	if (r->must_rewind) {

@@ -1,5 +1,7 @@
 #include "sync/prefix/segment.h"
 
+#include "bulkhead/crdt/round.h"
+
 void segment_put_item(struct buf *out, unsigned type, struct slice item)
 {
 	wire_put_u8(out, type);
@@ -26,6 +28,8 @@ void segment_put_end(const struct segment *s, struct buf *out)
 		buf_clear(&item);
 	}
 	wire_put_u64(&item, s->begin);
+	wire_put_cut_id(&item, s->cut);
+	buf_append(&item, s->libraries.data, s->libraries.len);
 	segment_put_item(out, SEGMENT_END, slice_of_buf(&item));
 	buf_free(&item);
 }
@@ -44,6 +48,15 @@ bool segment_read_goal(struct segment *s, struct slice item)
 	return true;
 }
 
+bool segment_read_end(struct segment *s, struct slice item)
+{
+	struct wire in = wire_of(item);
+	s->begin = wire_u64(&in);
+	s->cut = wire_cut_id(&in);
+	buf_append(&s->libraries, in.at, in.left);
+	return !in.is_bad;
+}
+
 void segment_move(struct segment *to, struct segment *from)
 {
 	segment_free(to);
@@ -55,5 +68,6 @@ void segment_free(struct segment *s)
 {
 	vectors_free(&s->goals);
 	vectors_free(&s->replaced);
+	buf_free(&s->libraries);
 	*s = (struct segment){ 0 };
 }
