@@ -94,6 +94,7 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/sync/prefix/peer_cuts.c \
 	src/mesh/sync/prefix/redo.c \
 	src/mesh/sync/prefix/segment.c \
+	src/mesh/sync/prefix/sizes.c \
 	src/mesh/sync/push.c \
 	src/mesh/sync/read_barrier.c \
 	src/mesh/sync/records.c \

@@ -49,6 +49,7 @@
 #include "sync/messages.h"
 #include "sync/prefix/intake.h"
 #include "sync/prefix/live_cuts.h"
+#include "sync/prefix/sizes.h"
 #include "sync/push.h"
 #include "sync/read_barrier.h"
 #include "sync/repair.h"
@@ -291,8 +292,10 @@ static void write_links(struct mesh *m, bool is_tick)
 		    fifo_len(&l->lanes.queue) > 0)
 			flow_note_backlog(m, l);
 		bool is_due = sends_reports && is_report_due(m, l);
-		if (is_due)
+		if (is_due) {
+			sizes_send(m, l);
 			report_send(m, l);
+		}
 		announce_send(m, l, is_due);
 		if (is_due)
 			offsets_send(m, l);
@@ -330,6 +333,8 @@ uint64_t mesh_step(struct mesh *m, struct mesh_time now)
 		m->ticked_us = now.mono_us;
 	m->deadline_us = UINT64_MAX;
 
+	if (m->loading.stage == LOAD_SCANNING)
+		mesh_note_loading(m);
 	read_input(m, is_tick);
 	version_tell_workers(m);
 	vetting_step(m);

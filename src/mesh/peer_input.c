@@ -70,6 +70,8 @@ static void on_other_message(struct mesh *m, struct peer_link *l, unsigned type,
 		consensus_on_message(m, l, type, in);
 	else if (type == PEER_PRIMARY)
 		announce_on_primary(m, l, in);
+	else if (type == PEER_DATA_SIZE)
+		l->sizes.theirs = wire_varint(in);
 	else if (type == PEER_WISH)
 		forms_on_wish(&l->forms, in);
 	else if (type == PEER_LEASE)

@@ -32,6 +32,7 @@
 #include "sync/prefix/intake.h"
 #include "sync/prefix/live_cuts.h"
 #include "sync/prefix/load.h"
+#include "sync/prefix/peer_cuts.h"
 #include "sync/push.h"
 #include "sync/repair.h"
 #include "sync/report.h"
@@ -291,6 +292,8 @@ static void on_vectors(struct mesh *m, struct worker_channel *channel, struct wi
 	if (!channel->is_ready) {
 		channel->arena_epoch = arena_epoch;
 		channel->scanned = 0;
+		if (m->causal == NULL)
+			peer_cuts_forget(m);
 		ownership_on_channel_ready(m, channel);
 	}
 	channel->scanned = max_u64(channel->scanned, position);

@@ -304,7 +304,7 @@ static bool read_directly(struct client *c, const struct command *cmd, uint32_t 
 	r->needs_sync = mode.holds_replies && !needs_majority;
 	const uint64_t leadership = needs_majority ? gossippage_leadership(proxy.gossip) : 0;
 	bool is_answered = build_reply(r, c->db, kind, &a) &&
-			   (r->count == 1 || torn_is_unchanged()) &&
+			   torn_is_unchanged() &&
 			   (!needs_majority || strong_confirms_read(c, r->shards, leadership));
 	if (a.out->len > ANSWER_SHORT_BYTES) {
 		long_replies.bytes += a.out->len;

@@ -129,22 +129,6 @@ def test_unrelated_writes_of_two_shards_are_separate_transactions(make_mesh):
     assert sorted(saved(f.old)) == sorted([f"SET {key} 1"] for _, key, _ in writes)
 
 
-def test_only_the_primary_removes_the_metadata_of_counters(make_mesh):
-    def deltas_made(node):
-        return node.redis.info("replication")["deltas_made"]
-    mesh = make_mesh([1, 1], writers="primary")
-    old = primary_of(mesh)
-    new, = (node for node in mesh if node is not old)
-    run(old, *(("ZINCRBY", "board", 1, i) for i in range(10)))
-    await_event("the handover succeeds", lambda: old.ctl("cluster", "failover", check=False).returncode == 0, every=0.1)
-    assert primary_of(mesh) is new
-    before = {node: deltas_made(node) for node in (old, new)}
-    run(new, ("ZREM", "board", *range(1, 10)))
-    await_event("the primary removes it", lambda: deltas_made(new) > before[new] + 1, every=0.05)
-    converged(mesh, new)
-    assert deltas_made(old) == before[old]
-
-
 def test_nothing_is_dropped_before_the_links_are_durable(make_mesh):
     f = Failover(make_mesh, ("SET", "session", "one"))
     run(f.old, ("SET", "session", "two"))

@@ -46,6 +46,10 @@ def test_a_large_write_reaches_an_older_release(make_mesh, released):
     assert "malformed" not in old.log()
 
 
+def has_used_disk(replica):
+    return ("loading the copies" if replica.settings["writers"] == "primary" else "is merged from disk") in replica.log()
+
+
 @pytest.mark.parametrize("settings", [{"writers": "primary"}, {"writers": "any", "consistency": "causal"},
                                       *long_or_short([{"writers": "any"}], [])], ids=lambda s: "-".join(s.values()))
 def test_a_replica_without_room_for_a_second_copy_catches_up(make_mesh, settings):
@@ -57,9 +61,9 @@ def test_a_replica_without_room_for_a_second_copy_catches_up(make_mesh, settings
     writer.redis.lpush(QUEUE, "last")
     replica.start()
     await_length(mesh, JOBS + 1)
-    assert replica.redis.lindex(QUEUE, -1) == "z" * 10000 and "is merged from disk" in replica.log()
+    assert replica.redis.lindex(QUEUE, -1) == "z" * 10000 and has_used_disk(replica)
     assert [node.redis.info("stats")["evicted_keys"] for node in mesh] == [0, 0]
-    await_event("the file is emptied", lambda: (replica.directory / "bulkhead.rollback").stat().st_size == 0)
+    await_event("the file is emptied", lambda: not any((replica.directory / f"bulkhead.{name}").stat().st_size for name in ("rollback", "redo")))
 
 
 def test_a_comparison_ends_while_a_large_string_keeps_changing(make_mesh):
@@ -98,7 +102,7 @@ def test_a_replica_without_room_for_a_second_string_catches_up(make_mesh, settin
     writer.redis.rpush(QUEUE, "job")
     replica.start()
     await_same_data(mesh)
-    assert "is merged from disk" in replica.log() and "is paused" not in replica.log()
+    assert has_used_disk(replica) and "is paused" not in replica.log()
     assert [node.redis.info("stats")["evicted_keys"] for node in mesh] == [0, 0]
     writer.redis.setrange(BITMAP, 0, "later")
     assert writer.redis.wait(1, 50000) == 1 and replica.redis.getrange(BITMAP, 0, 5) == "laterb"

@@ -14,6 +14,7 @@ from support.health import await_cause
 
 HELLO, BYE, WELCOME, REPORT, BATCH = 1, 2, 3, 5, 6  # mesh/protocol.h
 CUT, CUT_ASK, RULE, HELLO_CAUSAL, HELLO_REQUIRED, CLAIM_FIXED = 14, 15, 45, 128, 0x1f106 << 39, 6
+SPEAKS_VERSION_5 = 3 << 56
 UNAUTHENTICATED_MAX = 64
 
 
@@ -25,7 +26,7 @@ def varint(n):
     return bytes([n]) if n < 128 else bytes([n & 127 | 128]) + varint(n >> 7)
 
 
-def hello(node_id=9, version=4, ahead_ms=0, mode=0, features=HELLO_REQUIRED):
+def hello(node_id=9, version=4, ahead_ms=0, mode=0, features=HELLO_REQUIRED | SPEAKS_VERSION_5):
     """With the empty placement rule."""
     identity = struct.pack("<BQ", node_id, 12345) + varint(features) + struct.pack("<QBB", int(time.time() * 1000) + ahead_ms, 1, mode)
     return (message(HELLO, b"Bulkhead" + bytes([version]) + b"\x08bulkhead" + identity + bytes([0, 0, 0, node_id, 0]) + bytes(11))

@@ -394,15 +394,15 @@ def test_writes_that_outrun_the_backlog(make_mesh):
 
 @pytest.mark.parametrize("remedy", ["catch up", "new directory"])
 def test_a_new_rule_for_a_member_that_stopped_during_a_state_sync(make_mesh, remedy):
-    """The member has no room for a second copy of the list, so it saves the first on disk."""
+    """The member has written a part of the list's copy to disk."""
     mesh = make_mesh([1, 1, 1], relayed=True, relay=GatedRelay, consistency="strong", writers="primary", **TIGHT)
     primary, (late, other) = fill(mesh)
     other.redis.config_set("node-memory", "512mb")
     assert late.stop() == 0
     push_beyond_the_backlog(primary)
-    hold_after(mesh.relays[primary, late], mesh.relays[late, primary], allowed=MIB)
+    hold_after(mesh.relays[primary, late], mesh.relays[late, primary], allowed=4 * MIB)
     late.launch()
-    await_event("it saves the list", lambda: (late.directory / "bulkhead.rollback").stat().st_size > 0, every=0.02)
+    await_event("it saves the list", lambda: (late.directory / "bulkhead.redo").stat().st_size > 0, every=0.02)
     late.crash()
     hold_after(*mesh.relays.values(), allowed=None)
     late.settings["colocate"] = "none"

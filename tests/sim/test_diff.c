@@ -849,9 +849,9 @@ START_TEST(test_diff_is_merged_to_its_end_if_memory_runs_short)
 END_TEST
 
 /* Makes b compare a large set or the queue, and returns once a part of that is in the diff. */
-static void begin_spooling(enum mode mode, bool is_set)
+static void begin_spooling(bool is_set)
 {
-	start(1, 2, mode);
+	start(1, 2, EVENTUAL);
 	a->memory_bytes *= is_set ? 2 : 8; /* room to copy the value, but not to send it whole */
 	node_configure(a);
 	for (unsigned i = 0; is_set && i < 1500; i++)
@@ -864,14 +864,14 @@ static void begin_spooling(enum mode mode, bool is_set)
 	sim.comparisons = 0;
 }
 
-/* With one writer the large values travel by reference, and otherwise in large deltas. */
-static void replace_value(enum mode mode, bool is_set, unsigned how)
+/* The large values travel in large deltas. */
+static void replace_value(bool is_set, unsigned how)
 {
 	static const char *const lines[][4] = {
 		{ "COPY @jobs @next", "LTRIM @next # -1", "RENAME @next @jobs" },
 		{ "COPY @big @next", "SPOP @next #", "RENAME @next @big" },
 	};
-	begin_spooling(mode, is_set);
+	begin_spooling(is_set);
 	workload_transaction(a, TAG, lines[is_set], 50);
 	while (how < 4 && !is_merging(b)) {
 		ck_assert_uint_lt(sim.now_us, 60 * SECOND);
@@ -888,17 +888,16 @@ static void replace_value(enum mode mode, bool is_set, unsigned how)
 
 START_TEST(test_diff_goes_on_when_a_large_value_is_replaced)
 {
-	replace_value(EVENTUAL, false, 4);
-	replace_value(PRIMARY, true, 4);
+	replace_value(false, 4);
 	for (unsigned how = 0; how < 2; how++)
-		replace_value(EVENTUAL, true, how);
+		replace_value(true, how);
 }
 END_TEST
 
 START_TEST(test_diff_has_a_limit_on_disk)
 {
 	enum { HOT_KEYS = 60, HOT_BYTES = 300 }; /* more than one answer takes */
-	begin_spooling(EVENTUAL, false);
+	begin_spooling(false);
 	for (uint64_t written = 0; written < 5 * b->memory_bytes; written += HOT_KEYS * HOT_BYTES) {
 		for (unsigned i = 0; i < HOT_KEYS; i++)
 			workload_value(a, TAG, "SET", "@hot#", i, HOT_BYTES);

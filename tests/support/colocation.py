@@ -31,4 +31,4 @@ def await_changed(nodes):
 
 
 def await_no_rollback(mesh):
-    await_event("no state sync runs", lambda: not any((node.directory / "bulkhead.rollback").stat().st_size for node in mesh))
+    await_event("no state sync runs", lambda: not any((node.directory / f"bulkhead.{name}").stat().st_size for node in mesh for name in ("rollback", "redo")))

@@ -87,7 +87,7 @@ struct gossip_losses {
 
 /* Clients match its beginning, and retry. */
 #define ERR_TORN \
-	"LOADING Redis is loading the dataset in memory: the rest of a transaction is missing"
+	"LOADING Redis is loading the dataset in memory: the replica is taking its primary's data"
 
 struct gossippage {
 	_Atomic uint64_t status_version, acks_version;

@@ -174,6 +174,8 @@ enum peer_type {
 	PEER_CUT_VECTORS,
 	/* From version 5 on: enum peer_wish u8, when it changes. */
 	PEER_WISH,
+	/* From version 5 on: the bytes of the sender's data as a varint, when they have changed much. */
+	PEER_DATA_SIZE,
 };
 
 /* Which form a member wants the partitions to have (src/mesh/primary/forms.c). */

@@ -98,6 +98,19 @@ static bool wins_fork(const struct mesh *m, const struct peer_link *l, unsigned 
 				     : has_latest_write(m, l, 0, BH_PARTITIONS));
 }
 
+/* The history of a sole primary spans all partitions, also those that its successor has not marked. */
+static bool has_other_history(const struct mesh *m, const struct peer_link *l)
+{
+	bool has = false;
+	PARTSET_EACH (p, &l->report.behind) {
+		if (!prefix_applies(m) || terms_has_diverged(m, l, p))
+			return false;
+		has |= terms_peer_has_diverged(m, l, p) &&
+		       vector_is_plain(stored_get(&l->report.latest[p]));
+	}
+	return has;
+}
+
 void unmerged_assess(struct mesh *m)
 {
 	for (unsigned i = 0; i < m->links; i++) {
@@ -113,6 +126,8 @@ void unmerged_assess(struct mesh *m)
 			else if (has_forked(m, l, p) && wins_fork(m, l, p))
 				partset_add(&l->primary.deferred, p);
 		}
+		if (has_other_history(m, l))
+			l->primary.deferred = partset_all();
 	}
 }
 

@@ -339,6 +339,7 @@ struct peer_link {
 	struct link_read_barrier read_barrier;
 	struct link_definition_acks definition_acks;
 	struct peer_cut cut;
+	struct data_sizes sizes;
 	struct link_forms forms;
 };
 

@@ -42,6 +42,10 @@ struct peer_cut {
 	uint64_t awaited[BH_SHARDS_MAX]; /* backlog positions */
 };
 
+struct data_sizes {
+	uint64_t sent, theirs; /* as in PEER_DATA_SIZE */
+};
+
 struct intake {
 	bool follows;            /* as of the last step */
 	struct partset in_round; /* of a round that is running or abandoned */

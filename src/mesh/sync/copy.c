@@ -23,6 +23,7 @@
 #include "sync/diverged/divergence.h"
 #include "sync/inbox.h"
 #include "sync/prefix/intake.h"
+#include "sync/prefix/peer_cuts.h"
 #include "sync/prefix/redo.h"
 #include "sync/repair.h"
 #include "sync/spool.h"
@@ -345,7 +346,7 @@ void copy_on_comparison(struct mesh *m, struct worker_channel *channel, struct w
 	if (stage == DIFF_HELD) {
 		(void)wire_require(in, adopt(m, p, wire_take(&rest, rest.left)));
 	} else {
-		r->source->cut.must_ask = true;
+		peer_cuts_note_repair(m);
 		repair_note_state(m, r->source, p);
 		repair_cancel(m, p);
 	}

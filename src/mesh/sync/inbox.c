@@ -125,7 +125,7 @@ void inbox_on_batch(struct mesh *m, struct peer_link *l, struct wire *in)
 		if (item == PEER_ITEM_DELTA || item == PEER_ITEM_PART)
 			(void)wire_require(in, on_delta(m, l, bytes));
 		else if (item == PEER_ITEM_DISORDER)
-			l->cut.must_ask = true;
+			peer_cuts_note_repair(m);
 		else
 			(void)wire_require(in,
 					   item == PEER_ITEM_PUBLISH && on_publish(m, l, bytes));

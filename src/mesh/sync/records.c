@@ -101,7 +101,8 @@ void records_clear(struct record_file *f)
 
 void records_rewind(struct record_file *f, uint64_t end)
 {
-	BH_ASSERT(f->state == FILE_IDLE && end <= f->end);
+	BH_ASSERT(end <= f->end);
+	forget_read(f);
 	buf_free(&f->job.bytes);
 	f->error = 0;
 	if (end == f->end)

@@ -204,7 +204,7 @@ void repair_note_filed_copy(struct mesh *m, struct peer_link *l, unsigned p, con
 	partset_remove(&m->divergence.partitions, p);
 	replace_note_copy(m, p);
 	if (prefix_follows(m))
-		peer_cut_add_copy(&l->cut, p, v);
+		peer_cuts_add_copy(m, l, p, v);
 	partset_add(&m->releasable, p);
 }
 
@@ -225,7 +225,7 @@ static void feed_state(struct mesh *m, struct peer_link *l, const struct vector 
 	const unsigned p = (uint8_t)state->data[0];
 	struct mesh_partition *part = &m->partition[p];
 	if (prefix_follows(m))
-		peer_cut_add_copy(&l->cut, p, v);
+		peer_cuts_add_copy(m, l, p, v);
 	if (!causal_defer(m, WORKER_STATE_PUT, slice_of_buf(state)))
 		channel_put_state(part->channel, state);
 	part->channel->wants_poll = true;
@@ -234,10 +234,10 @@ static void feed_state(struct mesh *m, struct peer_link *l, const struct vector 
 }
 
 /* No round can hold it, and `fed` follows only when the worker has reported the new vector. */
-static void feed_replacement(struct mesh *m, struct peer_link *l, unsigned p, struct buf *state)
+static void feed_replacement(struct mesh *m, unsigned p, struct buf *state)
 {
 	struct mesh_partition *part = &m->partition[p];
-	l->cut.must_ask = true;
+	peer_cuts_note_repair(m);
 	channel_put_state(part->channel, state);
 	part->channel->wants_poll = true;
 	part->repair.retry_us = m->now.mono_us + TICK_US;
@@ -267,7 +267,7 @@ bool repair_merge_state(struct mesh *m, struct peer_link *l, struct buf *state)
 		return true;
 	repair_note_state(m, l, p);
 	if (replaces)
-		feed_replacement(m, l, p, state);
+		feed_replacement(m, p, state);
 	else if (!vector_includes(stored_get(&part->fed), &v) &&
 		 !unawaited_blocks_vector(m, p, &v) && !terms_refuse_state(m, p, &v) &&
 		 !divergence_has(&m->divergence, p))

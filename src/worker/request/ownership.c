@@ -228,8 +228,8 @@ bool ownership_refuses(struct exec *x)
 	return !still_leads(mono_ms) && check_request(x, mono_ms);
 }
 
-/* The proxy's check is enough for a read of one partition. The shards of a split read run at
- * different times, so no partition may have closed or opened since it was sent. */
+/* A partition may have closed since the proxy's check. The shards of a split read run at different
+ * times, so no partition may have closed or opened since it was sent. */
 bool ownership_may_show_part(const struct exec *x, const struct request_head *head)
 {
 	if (leading_version != 0 || !topology.routes.has_primary)
@@ -246,7 +246,7 @@ bool ownership_may_show_part(const struct exec *x, const struct request_head *he
 	else
 		footprint_add_read(&read, x->cmd, x->argc, x->argv);
 	closed = partset_common(closed, &read.partitions);
-	return !partset_is_empty(&closed) && (is_split || partset_count(&read.partitions) > 1);
+	return !partset_is_empty(&closed);
 }
 
 /* In strong mode the workers of a node with replica-priority 0 lead while it only passes its cut

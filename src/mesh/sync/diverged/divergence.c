@@ -139,16 +139,17 @@ static void review(struct mesh *m, struct divergence *d)
 
 /* ---- saving ---- */
 
-/* A transaction of a sole primary may span all partitions, and belongs in one file. But a peer that
- * is catching up may have the term in only some of them. */
+/* The unsent writes of a sole primary go all together, or a part of a transaction would stay. But
+ * the successor may have marked its term in only some partitions so far. */
 static bool may_find_more(const struct mesh *m)
 {
-	const unsigned first = partset_next(&m->divergence.partitions, 0);
-	const struct peer_link *l = find_source(m, first);
-	if (l == NULL || !has_sole_primary(m) || elapsed_us(m, m->divergence.grown_us) > STALL_US)
-		return false;
-	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
-		if (vector_term(reported(l, p)) < vector_term(reported(l, first)))
+	const struct peer_link *l = find_source(m, partset_next(&m->divergence.partitions, 0));
+	for (unsigned p = 0; p < BH_PARTITIONS && l != NULL && has_sole_primary(m); p++) {
+		const struct vector *fed = stored_get(&m->partition[p].fed);
+		if (!divergence_has(&m->divergence, p) && partset_has(&l->ownership.wants, p) &&
+		    vector_term(reported(l, p)) <= vector_term(fed) &&
+		    !vector_includes(reported(l, p), fed) &&
+		    (vector_is_plain(fed) || elapsed_us(m, m->divergence.grown_us) < STALL_US))
 			return true;
 	}
 	return false;

@@ -22,6 +22,7 @@
 #include "sync/prefix/load.h"
 #include "sync/prefix/peer_cuts.h"
 #include "sync/prefix/redo.h"
+#include "sync/prefix/sizes.h"
 #include "sync/repair.h"
 #include "sync/rounds.h"
 #include "sync/spool.h"
@@ -166,6 +167,16 @@ static void drop(struct mesh *m)
 	m->is_repair_due = true;
 }
 
+static void start_over(struct mesh *m)
+{
+	if (m->consensus == NULL) {
+		drop(m);
+		return;
+	}
+	redo_discard(&m->redo);
+	m->causal->pending.needs_reset = true;
+}
+
 static void tear(struct mesh *m)
 {
 	integrity_set(m, DATA_TORN);
@@ -187,6 +198,14 @@ bool intake_prepare_copy(struct mesh *m)
 		return true;
 	if (m->integrity.state == DATA_TORN || m->round.stage == ROUND_ABANDONED)
 		return false;
+	const struct peer_link *primary = sizes_find_excess(m);
+	if (primary != NULL) {
+		PARTSET_EACH (p, &primary->report.behind)
+			repair_pause(m, p, REFUSAL_MEMORY, stored_get(&primary->report.latest[p]), false);
+		if (m->held.bytes > 0 && m->round.stage == ROUND_IDLE)
+			start_over(m);
+		return false;
+	}
 	if (m->consensus != NULL)
 		return m->redo.has_file && !m->causal->pending.needs_reset && redo_open(m);
 	if (m->redo.has_file && (has_data(m) || m->round.stage == ROUND_RUNNING))
@@ -343,8 +362,7 @@ static void review_role(struct mesh *m)
 	if (m->intake.follows == prefix_follows(m))
 		return;
 	m->intake.follows = !m->intake.follows;
-	for (unsigned i = 0; i < m->links; i++)
-		m->link[i]->cut.must_ask = true;
+	peer_cuts_note_repair(m);
 	if (!m->intake.follows)
 		drop(m);
 }
@@ -371,12 +389,7 @@ static void note_write_error(struct mesh *m, int error)
 		(void)vector_join(&wanted, stored_get(&m->partition[p].repair.goal));
 		repair_pause(m, p, REFUSAL_DISK, &wanted, true);
 	}
-	if (m->consensus == NULL) {
-		drop(m);
-		return;
-	}
-	redo_discard(&m->redo);
-	m->causal->pending.needs_reset = true;
+	start_over(m);
 }
 
 /* What is safe goes first, so that a failed primary's last complete cuts are kept. */

@@ -14,6 +14,7 @@
 #include "sync/prefix/integrity.h"
 
 #include "bulkhead/mesh/torn.h"
+#include "membership/members.h"
 #include "transport/channel.h"
 #include "util/events.h"
 
@@ -83,7 +84,10 @@ static void record_whole(struct mesh *m, struct integrity *own)
 void integrity_step(struct mesh *m)
 {
 	struct integrity *own = &m->integrity;
-	if (own->state == DATA_TORN && !prefix_follows(m)) {
+	/* Until all members are heard, a node in cluster mode cannot tell if one leads alone. */
+	const bool may_follow = m->primary.is_on && m->primary.is_spread && members_hash(m) == 0 &&
+				partset_is_empty(&m->primary.active);
+	if (own->state == DATA_TORN && !prefix_follows(m) && !may_follow) {
 		if (prefix_applies(m)) {
 			events_log(m, true,
 				   "this node is the primary, and may lack writes that came before "

@@ -29,10 +29,18 @@ static void join(struct peer_cut *cut, unsigned p, const struct vector *v)
 	partset_add(&cut->open, p);
 }
 
-void peer_cut_add_copy(struct peer_cut *cut, unsigned p, const struct vector *v)
+/* An answer may have writes beyond a cut. If its sender's stream brings those, it also brings the
+ * rest of their cut. A repair from another peer does not. */
+void peer_cuts_note_repair(struct mesh *m)
 {
-	join(cut, p, v);
-	cut->must_ask = true;
+	for (unsigned i = 0; i < m->links; i++)
+		m->link[i]->cut.must_ask = true;
+}
+
+void peer_cuts_add_copy(struct mesh *m, struct peer_link *l, unsigned p, const struct vector *v)
+{
+	join(&l->cut, p, v);
+	peer_cuts_note_repair(m);
 }
 
 void peer_cut_free(struct peer_cut *cut)

@@ -5,7 +5,9 @@
 
 /* The peer has sent these writes. */
 void peer_cut_add(struct peer_cut *cut, unsigned p, const struct span *span);
-void peer_cut_add_copy(struct peer_cut *cut, unsigned p, const struct vector *v);
+void peer_cuts_add_copy(struct mesh *m, struct peer_link *l, unsigned p, const struct vector *v);
+/* Writes have arrived out of the order of cuts. */
+void peer_cuts_note_repair(struct mesh *m);
 void peer_cut_free(struct peer_cut *cut);
 /* Handle PEER_CUT_GET and PEER_CUT_VECTORS. */
 void peer_cuts_on_request(const struct mesh *m, struct peer_cut *cut, struct wire *in);
