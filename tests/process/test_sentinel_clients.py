@@ -134,10 +134,11 @@ def test_offsets_show_what_a_replica_lacks(make_mesh, settings):
         assert client.pipeline(transaction=False).set("a", "y" * 1000).wait(1, 0).execute() == [True, 1]
         info = replication(primary)
         assert rows(info)[fast.port]["offset"] == info["master_repl_offset"] > before + 1000
-        assert rows(info)[slow.port]["offset"] == before
-        assert ["127.0.0.1", str(slow.port), str(before)] in call(primary, "ROLE")[2]
+        behind = rows(info)[slow.port]["offset"]
+        assert before <= behind < before + 100  # the other shard's part of the pipeline has no write
+        assert ["127.0.0.1", str(slow.port), str(behind)] in call(primary, "ROLE")[2]
         await_event("its lag shows", lambda: rows(replication(primary))[slow.port]["lag"] >= 1, every=0.05)
-        assert replication(slow)["slave_repl_offset"] <= before
+        assert replication(slow)["slave_repl_offset"] <= behind
     finally:
         os.kill(worker, signal.SIGCONT)
     assert await_equal_offsets() > before
