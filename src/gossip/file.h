@@ -1,4 +1,4 @@
-/* Carries out the mesh's jobs on the rollback file (mesh/file.h). A thread does the I/O, so that a
+/* Carries out the mesh's jobs on its files (mesh/file.h). A thread does the I/O, so that a
  * slow disk delays no lease. Without a file, all functions do nothing. */
 #ifndef BULKHEAD_GOSSIP_FILE_H
 #define BULKHEAD_GOSSIP_FILE_H

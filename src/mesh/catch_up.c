@@ -330,9 +330,8 @@ static bool is_moving(const struct mesh *m, unsigned p)
 	const bool is_loading = m->loading.stage != LOAD_IDLE && m->loading.refusal == REFUSAL_NONE;
 	const bool is_saving =
 		divergence_has(&m->divergence, p) && m->divergence.save.stage != SAVE_IDLE;
-	return !partset_has(&m->paused, p) &&
-	       (partset_has(&m->repairing, p) || is_saving || is_merging || is_loading ||
-		spool_is_merging(m, p));
+	return !partset_has(&m->paused, p) && (partset_has(&m->repairing, p) || is_saving ||
+					       is_merging || is_loading || spool_is_merging(m, p));
 }
 
 static void note_progress(struct mesh *m)

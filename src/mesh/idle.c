@@ -40,8 +40,9 @@ static bool is_quiet(const struct mesh *m)
 	if (!host->has_no_readers || host->has_no_proxy || host->awaits_acks || m->causal != NULL ||
 	    m->members.detection.silence_us != PEER_DOWN_US)
 		return false;
-	if (m->catch_up.state != MESH_CAUGHT_UP || m->loading.stage != LOAD_IDLE || !partset_is_empty(&m->primary.vacant) ||
-	    m->connections != m->links || m->links + 1 != members_count(m))
+	if (m->catch_up.state != MESH_CAUGHT_UP || m->loading.stage != LOAD_IDLE ||
+	    !partset_is_empty(&m->primary.vacant) || m->connections != m->links ||
+	    m->links + 1 != members_count(m))
 		return false;
 	for (unsigned i = 0; i < m->links; i++) {
 		if (!is_link_quiet(m, m->link[i]))

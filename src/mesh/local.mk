@@ -24,6 +24,7 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/membership/clock_check.c \
 	src/mesh/membership/cluster_id.c \
 	src/mesh/membership/leave.c \
+	src/mesh/membership/forms.c \
 	src/mesh/membership/members.c \
 	src/mesh/membership/origins.c \
 	src/mesh/membership/reach.c \
@@ -46,7 +47,6 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/primary/busy.c \
 	src/mesh/primary/crash.c \
 	src/mesh/primary/election.c \
-	src/mesh/primary/forms.c \
 	src/mesh/primary/handover.c \
 	src/mesh/primary/leaders.c \
 	src/mesh/primary/mode.c \
@@ -71,6 +71,7 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/sync/causal/gate.c \
 	src/mesh/sync/causal/library_set.c \
 	src/mesh/sync/causal/log.c \
+	src/mesh/sync/causal/overflow.c \
 	src/mesh/sync/causal/pending.c \
 	src/mesh/sync/causal/replace.c \
 	src/mesh/sync/causal/causal.c \

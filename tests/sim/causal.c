@@ -265,9 +265,10 @@ void causal_turn(struct worker *w)
 			continue;
 		}
 		if (*apply_us == 0)
-			*apply_us = sim.now_us + (other->h.sh.page->round.is_alone
-							  ? 0
-							  : below(one_in(4) ? 10 * BELL_US : BELL_US));
+			*apply_us =
+				sim.now_us + (other->h.sh.page->round.is_alone
+						      ? 0
+						      : below(one_in(4) ? 10 * BELL_US : BELL_US));
 		lower(&n->due_us, *apply_us);
 	}
 }

@@ -14,10 +14,11 @@ static void print_vector(const char *name, const struct stored_vector *stored)
 	for (const struct span *s = v->span; s < v->span + v->count; s++) {
 		const uint64_t term = span_term(s);
 		if (term != 0)
-			fprintf(stderr, " term %" PRIx64 "%s", term, term_is_plain(term) ? " plain" : "");
+			fprintf(stderr, " term %" PRIx64 "%s", term,
+				term_is_plain(term) ? " plain" : "");
 		else
-			fprintf(stderr, " %u@%" PRIu64 "..%" PRIx64, span_node(s), s->first_ms % 1000000,
-				s->last);
+			fprintf(stderr, " %u@%" PRIu64 "..%" PRIx64, span_node(s),
+				s->first_ms % 1000000, s->last);
 	}
 	fputc('\n', stderr);
 }
@@ -25,7 +26,8 @@ static void print_vector(const char *name, const struct stored_vector *stored)
 static void print_partition(const struct mesh *m, const struct peer_link *l, unsigned p)
 {
 	const struct mesh_partition *part = &m->partition[p];
-	fprintf(stderr, "   partition %u: repair %u, copy %u, refusal %u, diverged %d, held %" PRIu64 "\n",
+	fprintf(stderr,
+		"   partition %u: repair %u, copy %u, refusal %u, diverged %d, held %" PRIu64 "\n",
 		p, part->repair.stage, part->repair.copy, part->repair.refusal,
 		partset_has(&m->divergence.partitions, p), (uint64_t)fifo_len(&l->inbox.held[p]));
 	print_vector("applied", &part->applied);

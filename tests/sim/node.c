@@ -143,8 +143,10 @@ static void serve(struct worker *w)
 		causal_note_request(w, message);
 		const enum refusal pressure = worker_begin_request(w, message.len);
 		sim.states_merged += message.ptr[0] == WORKER_STATE_PUT;
-		sim.pieces += message.ptr[0] == WORKER_COPY_PUT || message.ptr[0] == WORKER_LOAD_PIECE;
-		w->is_loading = message.ptr[0] == WORKER_LOAD_DROP || message.ptr[0] == WORKER_LOAD_PIECE ||
+		sim.pieces +=
+			message.ptr[0] == WORKER_COPY_PUT || message.ptr[0] == WORKER_LOAD_PIECE;
+		w->is_loading = message.ptr[0] == WORKER_LOAD_DROP ||
+				message.ptr[0] == WORKER_LOAD_PIECE ||
 				message.ptr[0] == WORKER_DELTAS;
 		sim.comparisons += message.ptr[0] == WORKER_DIFF_BEGIN;
 		sim.answers += message.ptr[0] == WORKER_DIFF_STEP;

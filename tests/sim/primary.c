@@ -93,7 +93,8 @@ static bool may_write(const struct worker *w, unsigned p)
 void primary_move_fence(struct worker *w)
 {
 	struct shard *sh = &w->h.sh;
-	sh->fence = (struct write_fence){ .has_primary = primaries.fence[w->node->index].has_primary };
+	sh->fence =
+		(struct write_fence){ .has_primary = primaries.fence[w->node->index].has_primary };
 	for (unsigned p = partition_first(sh->index, w->h.shards);
 	     sh->fence.has_primary && p < partition_first(sh->index + 1, w->h.shards); p++) {
 		if (may_write(w, p))

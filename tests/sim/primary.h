@@ -16,8 +16,8 @@ struct fence {
 struct primaries {
 	bool is_checked, is_cluster;
 	bool has_damaged_shard; /* one has lost writes that the others have kept */
-	bool may_idle;   /* the nodes report no clients */
-	unsigned quorum; /* failover-quorum */
+	bool may_idle;          /* the nodes report no clients */
+	unsigned quorum;        /* failover-quorum */
 	enum mesh_writers writers[NODES_MAX];
 	uint64_t down_after_ms[NODES_MAX];
 	struct mesh_preferences preferences[NODES_MAX];

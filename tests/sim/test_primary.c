@@ -846,7 +846,8 @@ static void run_seed(uint64_t seed)
 			workload_random(&sim.node[below(sim.nodes)]);
 			sim_run(below(2 * MS));
 			struct node *n = &sim.node[left % sim.nodes];
-			sim_require(left > sim.nodes || !primary_keeps_prefixes() || !primary_shows_hole(n),
+			sim_require(left > sim.nodes || !primary_keeps_prefixes() ||
+					    !primary_shows_hole(n),
 				    "node %u shows a write without an earlier one", n->id);
 		}
 		sim_run(below(one_in(4) ? 1500 : 100) * MS);

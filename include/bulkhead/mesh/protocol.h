@@ -178,7 +178,7 @@ enum peer_type {
 	PEER_DATA_SIZE,
 };
 
-/* Which form a member wants the partitions to have (src/mesh/primary/forms.c). */
+/* Which form a member wants the partitions to have (src/mesh/membership/forms.c). */
 enum peer_wish { PEER_WISH_NONE, PEER_WISH_PLAIN, PEER_WISH_MERGEABLE };
 
 /* Holding published messages for a node that reshards (src/mesh/sync/messages.c). */

@@ -32,10 +32,10 @@ struct receiver {
 	unsigned partition;
 	enum copy_stage stage;
 	uint64_t id, used_ms;
-	uint64_t offset;   /* of the stream, after `bytes` */
-	struct buf bytes;  /* not yet stored */
-	uint32_t crc;      /* of the block before them */
-	bool replaces;     /* as decided at the last piece */
+	uint64_t offset;  /* of the stream, after `bytes` */
+	struct buf bytes; /* not yet stored */
+	uint32_t crc;     /* of the block before them */
+	bool replaces;    /* as decided at the last piece */
 	bool is_plain;
 	struct vector theirs;
 	struct rebase rebase;
@@ -384,7 +384,8 @@ static uint64_t crowded_bytes(const struct replica *r, unsigned partition, bool 
 	const uint64_t old = is_asked ? size_estimate(r, partition) : 0;
 	const uint64_t size = old > staged ? old : staged;
 	/* Merging such a value into the copy takes its state, the result and a WAL frame. */
-	const bool merges = is_asked && !drop_has_permit(r, partition) && !replica_is_plain(r, partition);
+	const bool merges =
+		is_asked && !drop_has_permit(r, partition) && !replica_is_plain(r, partition);
 	const uint64_t whole = merges ? 3 * size_largest_whole(r, partition) : 0;
 	const uint64_t needed = size - staged + whole + 2 * PIECE_GROWTH * r->config.piece_bytes;
 	bool is_short = limit != 0 &&
@@ -397,8 +398,8 @@ static uint64_t crowded_bytes(const struct replica *r, unsigned partition, bool 
 static bool must_give_up(const struct replica *r, const struct receiver *c)
 {
 	const uint64_t large = r->sh->node_part_bytes * r->config.shards / COPY_LARGE_SHARE;
-	return c != NULL && c->stage == COPY_RECEIVING &&
-	       r->staged_bytes[c->partition] > large && size_estimate(r, c->partition) > large;
+	return c != NULL && c->stage == COPY_RECEIVING && r->staged_bytes[c->partition] > large &&
+	       size_estimate(r, c->partition) > large;
 }
 
 static void put_status(struct replica *r, const struct piece *request, enum refusal refusal,

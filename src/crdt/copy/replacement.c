@@ -29,7 +29,8 @@ enum refusal replacement_drop(struct replica *r, unsigned partition, const struc
 {
 	const struct vector *ours = replicated_vector(r->sh, partition);
 	const uint8_t field = (uint8_t)partition;
-	const bool is_behind = !vector_includes(ours, goal), is_ahead = !vector_includes(goal, ours);
+	const bool is_behind = !vector_includes(ours, goal),
+		   is_ahead = !vector_includes(goal, ours);
 	if (ours->count == 0 || !(is_behind || (is_ahead && r->config.is_strong)))
 		return REFUSAL_NONE;
 	if (is_ahead && !r->config.is_strong && !vector_includes(replaced, ours))

@@ -9,8 +9,8 @@
  */
 #include "membership/cluster_id.h"
 
+#include "membership/forms.h"
 #include "membership/members.h"
-#include "primary/forms.h"
 #include "transport/connection.h"
 #include "util/events.h"
 
@@ -36,9 +36,10 @@ bool cluster_id_check(struct mesh *m, struct mesh_stream *s)
 		return true;
 	if (m->origins.merge_data || s->origins.merge_data) {
 		if (!forms_admit_merge(m))
-			connection_end(m, s, PEER_BYE_FAILED,
-				       "the cluster of node %u is converting its data for the merge",
-				       m->self.node_id);
+			connection_end(
+				m, s, PEER_BYE_FAILED,
+				"the cluster of node %u is converting its data for the merge",
+				m->self.node_id);
 		return !s->is_finished;
 	}
 	connection_end(m, s, PEER_BYE_REFUSED,

@@ -10,8 +10,8 @@
  */
 #include "primary/mode.h"
 
+#include "membership/forms.h"
 #include "membership/members.h"
-#include "primary/forms.h"
 #include "transport/channel.h"
 #include "util/events.h"
 

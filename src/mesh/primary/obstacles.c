@@ -35,7 +35,8 @@ static void describe_dissent(const struct mesh *m, char text[MESH_ERROR_SIZE])
 static bool is_awaited_in_vain(const struct mesh *m)
 {
 	const struct peer_link *l = link_of_node(m, leader_of(m, 0)->node_id);
-	return m->integrity.state == DATA_TORN && l != NULL && partset_is_empty(&l->primary.stance.writing);
+	return m->integrity.state == DATA_TORN && l != NULL &&
+	       partset_is_empty(&l->primary.stance.writing);
 }
 
 /* Returns a peer whose stalled shard keeps this node from a partition that nobody writes. */
@@ -98,7 +99,8 @@ static void describe_obstacle(const struct mesh *m, char text[MESH_ERROR_SIZE])
 		 election_is_torn(m))
 		snprintf(text, MESH_ERROR_SIZE, TORN_ADVICE);
 	else if (!partset_is_empty(&pr->vacant) && m->loading.stage != LOAD_IDLE)
-		snprintf(text, MESH_ERROR_SIZE, "this node can lead once it has loaded " REDO_FILE_NAME);
+		snprintf(text, MESH_ERROR_SIZE,
+			 "this node can lead once it has loaded " REDO_FILE_NAME);
 	else if (!partset_is_empty(&pr->vacant))
 		snprintf(text, MESH_ERROR_SIZE,
 			 "%u partitions have no primary: no node that holds them is ready",

@@ -57,9 +57,9 @@ struct own_cut {
 /* What causal mode adds to struct held. */
 struct pending {
 	uint64_t limit;
-	struct vectors states;          /* of pending states that are not within `safe` */
-	uint64_t states_us;             /* when those were last being completed */
-	bool is_full;                   /* over the limit even after the last round */
+	struct vectors states; /* of pending states that are not within `safe` */
+	uint64_t states_us;    /* when those were last being completed */
+	bool is_full;          /* over the limit even after the last round */
 	bool needs_reset;
 };
 

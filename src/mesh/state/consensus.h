@@ -91,9 +91,9 @@ struct cut_queue {
 
 /* The partitions that may hold uncommitted writes, on their way to being replaced. */
 struct replacement {
-	bool is_planned; /* for the term of the log */
-	bool is_refused; /* the data never belonged to the cluster */
-	struct partset due;  /* a copy has to be fetched */
+	bool is_planned;      /* for the term of the log */
+	bool is_refused;      /* the data never belonged to the cluster */
+	struct partset due;   /* a copy has to be fetched */
 	struct partset filed; /* it is in the redo file's next segment */
 };
 
@@ -119,8 +119,8 @@ struct cut_log {
 	struct buf base; /* the fields of PEER_BASE */
 
 	struct replacement replacement;
-	bool is_torn;           /* the shards are at no one cut, and the gate has yet to close */
-	bool accepts_torn;      /* by `cluster recover` */
+	bool is_torn;      /* the shards are at no one cut, and the gate has yet to close */
+	bool accepts_torn; /* by `cluster recover` */
 };
 
 struct consensus {

@@ -1,4 +1,4 @@
-/* The state of primary/forms.c: whether partitions are plain or mergeable (crdt/term.h). */
+/* The state of membership/forms.c: whether partitions are plain or mergeable (crdt/term.h). */
 #ifndef BULKHEAD_MESH_STATE_FORMS_H
 #define BULKHEAD_MESH_STATE_FORMS_H
 

@@ -163,7 +163,7 @@ struct cursor {
 	uint64_t replay_end; /* 0: no replay */
 	uint64_t taken_ms;   /* own deltas stamped earlier have been passed */
 	uint64_t pushed_ms;  /* and have left */
-	uint64_t limit;      /* the position of the cut that it may reach, + 1; 0: there are no cuts */
+	uint64_t limit; /* the position of the cut that it may reach, + 1; 0: there are no cuts */
 	uint64_t blocked_us; /* since when it waits for the disk or another shard, or 0 */
 	bool awaits_disk;    /* if it waits */
 	bool has_skipped;    /* writes, since the last batch */

@@ -86,7 +86,7 @@ struct loading {
 	enum {
 		LOAD_IDLE,
 		LOAD_SCANNING, /* for the segment that an earlier process has left */
-		LOAD_PAUSED, /* before a pass over the segment */
+		LOAD_PAUSED,   /* before a pass over the segment */
 		LOAD_READING,
 		LOAD_POLLING,
 		LOAD_COMPLETE, /* strong mode: a round has yet to log the segment's cut */
@@ -100,7 +100,7 @@ struct loading {
 	/* The pass. */
 	uint64_t offset;
 	struct fifo unread;
-	bool has_messages; /* only the first delivers them, so that none arrives twice */
+	bool has_messages;       /* only the first delivers them, so that none arrives twice */
 	struct partset skipped;  /* were not missing when it began, or have been refused */
 	struct partset uncopied; /* their copy's last piece is still to come */
 	unsigned missing_before, vain_passes;

@@ -170,9 +170,10 @@ static void file_piece(struct mesh *m, struct peer_link *l, const struct piece *
 	if (!piece->is_last)
 		return;
 	end_request(l, p, true);
-	if (r->replaces ? !divergence_is_source(m, l, p) || !vector_has_diverged(fed, &piece->vector)
-			: !vector_includes(&piece->vector, fed) ||
-				  unawaited_blocks_vector(m, p, &piece->vector)) {
+	if (r->replaces
+		    ? !divergence_is_source(m, l, p) || !vector_has_diverged(fed, &piece->vector)
+		    : !vector_includes(&piece->vector, fed) ||
+			      unawaited_blocks_vector(m, p, &piece->vector)) {
 		repair_cancel(m, p);
 		return;
 	}

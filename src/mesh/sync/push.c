@@ -347,8 +347,7 @@ static void take_frame(struct batch *b, struct reader *r)
 {
 	uint64_t lsn = r->head.lsn, key = r->head.key;
 	while (b->out->len - b->begin + b->link->push.unsent.len < WHOLE_DELTA_BYTES_MAX &&
-	       peek(r) != NULL &&
-	       r->head.lsn == lsn && r->head.key == key && send_pieces(b, r))
+	       peek(r) != NULL && r->head.lsn == lsn && r->head.key == key && send_pieces(b, r))
 		take(b, r);
 }
 
@@ -525,7 +524,8 @@ static bool has_reached_cut(const struct mesh *m, const struct link_push *push)
 {
 	for (unsigned i = 0; i < m->self.shards; i++) {
 		const struct cursor *c = &push->cursor[i];
-		const bool is_excused = m->sends_only_durable && c->blocked_us != 0 && c->awaits_disk &&
+		const bool is_excused = m->sends_only_durable && c->blocked_us != 0 &&
+					c->awaits_disk &&
 					(elapsed_us(m, c->blocked_us) > DISK_PATIENCE_US ||
 					 m->channel[i].crash.is_stopped);
 		if (c->position + 1 != c->limit && !is_excused)

@@ -334,9 +334,8 @@ static void start(struct mesh *m, unsigned p, unsigned *states)
 {
 	const struct worker_channel *channel = m->partition[p].channel;
 	struct repair *r = &m->partition[p].repair;
-	if (r->stage != REPAIR_NONE || m->now.mono_us < r->retry_us ||
-	    spool_is_merging(m, p) || integrity_blocks(m) ||
-	    !channel_has_room(channel, OUTPUT_BYTES_MAX) ||
+	if (r->stage != REPAIR_NONE || m->now.mono_us < r->retry_us || spool_is_merging(m, p) ||
+	    integrity_blocks(m) || !channel_has_room(channel, OUTPUT_BYTES_MAX) ||
 	    (channel->is_polling && elapsed_us(m, channel->polled_us) > 4 * TICK_US &&
 	     !(prefix_holds(m) && m->round.stage == ROUND_IDLE)))
 		return;

@@ -29,6 +29,7 @@ void repair_retry_now(struct mesh *m, unsigned p);
 /* The peer's state of the partition has arrived in full. */
 void repair_note_state(struct mesh *m, struct peer_link *l, unsigned p);
 /* Likewise, and it is in the redo file. */
-void repair_note_filed_copy(struct mesh *m, struct peer_link *l, unsigned p, const struct vector *v);
+void repair_note_filed_copy(struct mesh *m, struct peer_link *l, unsigned p,
+			    const struct vector *v);
 
 #endif

@@ -8,6 +8,7 @@
 #include "sync/causal/gate.h"
 #include "sync/causal/library_set.h"
 #include "sync/causal/log.h"
+#include "sync/causal/overflow.h"
 #include "sync/causal/pending.h"
 #include "sync/causal/replace.h"
 #include "sync/held.h"
@@ -188,7 +189,7 @@ static void start(struct mesh *m)
 	for (unsigned i = 0; i < m->links; i++)
 		m->link[i]->cuts->answering = m->link[i]->cuts->asked;
 	own->due_us = m->now.mono_us + (uint64_t)m->links * US_PER_LINK +
-			min_u64(ROUND_MIN_US + round->items * US_PER_ITEM, ROUND_MAX_US);
+		      min_u64(ROUND_MIN_US + round->items * US_PER_ITEM, ROUND_MAX_US);
 }
 
 static uint64_t next_round_us(const struct mesh *m)
@@ -242,7 +243,7 @@ void causal_step(struct mesh *m)
 	(void)rounds_settle(m);
 	if (m->round.stage == ROUND_IDLE) {
 		if (m->consensus != NULL)
-			log_use_file(m);
+			overflow_step(m);
 		gate_step(m);
 		if (m->consensus != NULL && !m->consensus->log.replacement.is_planned)
 			plan_catching_up(m);

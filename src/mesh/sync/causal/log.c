@@ -8,11 +8,8 @@
 
 #include "bulkhead/crdt/delta.h"
 #include "sync/causal/library_set.h"
-#include "sync/causal/pending.h"
 #include "sync/causal/replace.h"
-#include "sync/prefix/intake.h"
 #include "sync/prefix/load.h"
-#include "sync/prefix/redo.h"
 
 const struct queued_cut *cut_queue_first(const struct cut_queue *q)
 {
@@ -36,8 +33,8 @@ static uint64_t *enqueue(struct cut_queue *q, uint64_t index)
 bool log_is_partial(const struct mesh *m)
 {
 	const struct cut_log *log = &m->consensus->log;
-	bool is_partial = !log->is_known || log->is_torn || m->causal->gate.state != MESH_GATE_OPEN ||
-			  m->loading.stage != LOAD_IDLE;
+	bool is_partial = !log->is_known || log->is_torn ||
+			  m->causal->gate.state != MESH_GATE_OPEN || m->loading.stage != LOAD_IDLE;
 	for (unsigned i = 0; i < m->self.shards; i++)
 		is_partial |= shardpage_is_gated(m->channel[i].page);
 	return is_partial;
@@ -60,29 +57,6 @@ bool log_can_complete(const struct mesh *m)
 			return false;
 	}
 	return is_mergeable(m);
-}
-
-static bool has_exactly_a_cut(const struct mesh *m)
-{
-	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
-		if (!stored_includes(&m->held.safe.of[p], &m->partition[p].fed))
-			return false;
-	}
-	return m->consensus->log.reached != 0 && replace_is_fed(m);
-}
-
-void log_use_file(struct mesh *m)
-{
-	const struct cut_log *log = &m->consensus->log;
-	const struct pending *pending = &m->causal->pending;
-	if (pending->needs_reset)
-		return;
-	if (m->held.bytes > pending->limit &&
-	    (pending->is_full || !pending_is_ready(m) || m->held.bytes > ROUND_BYTES_MAX))
-		(void)intake_prepare_copy(m);
-	if (m->redo.is_open && has_exactly_a_cut(m))
-		(void)redo_seal(m, (struct cut_id){ log->term, log->reached },
-				slice_of_buf(&m->causal->libraries.reached));
 }
 
 bool log_wants_round(const struct mesh *m)

@@ -11,9 +11,6 @@ bool log_is_partial(const struct mesh *m);
 /* Returns true if the next round can bring the shards to the cut that was reached last. */
 bool log_can_complete(const struct mesh *m);
 
-/* Between rounds: begins a segment of the redo file if too much is held, and ends it at a cut. */
-void log_use_file(struct mesh *m);
-
 bool log_wants_round(const struct mesh *m);
 /* Sets `round_cut` and `round_leads`. */
 void log_begin_round(struct mesh *m);

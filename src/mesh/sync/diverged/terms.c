@@ -9,8 +9,8 @@
 #include "sync/diverged/terms.h"
 
 #include "bulkhead/mesh/unsent.h"
+#include "membership/forms.h"
 #include "membership/reach.h"
-#include "primary/forms.h"
 #include "transport/channel.h"
 
 bool terms_apply(const struct mesh *m)
@@ -127,7 +127,8 @@ static uint64_t least_term(const struct mesh *m, unsigned p, uint64_t of_record)
 			continue;
 		const struct vector *v = stored_get(&l->report.latest[p]);
 		const uint64_t theirs = vector_term(v);
-		if (theirs > marked || (theirs == marked && term_is_plain(marked) && !vector_includes(fed, v)))
+		if (theirs > marked ||
+		    (theirs == marked && term_is_plain(marked) && !vector_includes(fed, v)))
 			term = max_u64(term, max_u64(of_record, theirs + 1));
 	}
 	return term;
@@ -139,7 +140,8 @@ static uint64_t find_term(const struct mesh *m, struct form_policy *policy, unsi
 	const struct leadership_record *record = &m->members.table.primary[p];
 	const struct vector *applied = stored_get(&m->partition[p].applied);
 	const uint64_t marked = vector_term(applied);
-	const bool has_form = m->members.table.protocol >= PEER_VERSION_5 || marked >= TERM_WITH_FORM;
+	const bool has_form =
+		m->members.table.protocol >= PEER_VERSION_5 || marked >= TERM_WITH_FORM;
 	const uint64_t of_record = term_of_record(record->term, record->node_id, has_form);
 	const bool is_plain = partset_has(&m->primary.writable, p) ? forms_choose(m, policy, p)
 								   : term_is_plain(marked);

@@ -115,9 +115,8 @@ bool intake_hold_message(struct mesh *m, struct slice message)
 
 bool intake_is_idle(const struct mesh *m)
 {
-	return m->causal != NULL ||
-	       (!prefix_has_writes(m) && m->loading.stage == LOAD_IDLE &&
-		(m->round.stage == ROUND_IDLE || !prefix_applies(m)));
+	return m->causal != NULL || (!prefix_has_writes(m) && m->loading.stage == LOAD_IDLE &&
+				     (m->round.stage == ROUND_IDLE || !prefix_applies(m)));
 }
 
 bool intake_is_busy(const struct mesh *m)
@@ -201,7 +200,8 @@ bool intake_prepare_copy(struct mesh *m)
 	const struct peer_link *primary = sizes_find_excess(m);
 	if (primary != NULL) {
 		PARTSET_EACH (p, &primary->report.behind)
-			repair_pause(m, p, REFUSAL_MEMORY, stored_get(&primary->report.latest[p]), false);
+			repair_pause(m, p, REFUSAL_MEMORY, stored_get(&primary->report.latest[p]),
+				     false);
 		if (m->held.bytes > 0 && m->round.stage == ROUND_IDLE)
 			start_over(m);
 		return false;
@@ -289,8 +289,9 @@ static void start_round(struct mesh *m)
 	rounds_begin(&m->round, is_alone ? shards : all_shards(m), m->now.mono_us);
 	for (uint64_t left = m->round.unanswered; left != 0; left &= left - 1) {
 		struct worker_channel *channel = &m->channel[__builtin_ctzll(left)];
-		struct buf *fields = rounds_open_message(&m->round, channel,
-							 (struct round_head){ .is_alone = is_alone });
+		struct buf *fields =
+			rounds_open_message(&m->round, channel,
+					    (struct round_head){ .is_alone = is_alone });
 		m->round.items += held_take(held, channel, is_complete, fields);
 		rounds_send_message(channel);
 	}
@@ -319,7 +320,8 @@ void intake_note_refusal(struct mesh *m, unsigned p)
 {
 	if (partset_has(&m->intake.in_round, p) || m->integrity.is_mending)
 		intake_abandon_round(m);
-	m->intake.must_drop |= m->integrity.state == DATA_TORN || partset_has(held_partitions(m), p);
+	m->intake.must_drop |=
+		m->integrity.state == DATA_TORN || partset_has(held_partitions(m), p);
 }
 
 /* ---- a torn node ---- */

@@ -22,11 +22,14 @@ static const struct log_words *words_of(void *channels, unsigned shard)
 void live_cuts_take(const struct worker_channel *channels, unsigned shards, uint64_t abandoned,
 		    struct wal_live_cut *ret)
 {
-	const struct wal_peers peers = { .shards = shards, .of = words_of, .arg = (void *)channels };
+	const struct wal_peers peers = { .shards = shards,
+					 .of = words_of,
+					 .arg = (void *)channels };
 	uint64_t has_key[BH_SHARDS_MAX];
 	for (unsigned i = 0; i < shards && abandoned != 0; i++)
-		has_key[i] = abandoned >> i & 1 ? UINT64_MAX
-						: load_acquire(&channels[i].page->log.committed_key);
+		has_key[i] = abandoned >> i & 1
+				     ? UINT64_MAX
+				     : load_acquire(&channels[i].page->log.committed_key);
 	wal_cut_take(&peers, abandoned != 0 ? has_key : NULL, ret);
 	for (unsigned i = 0; i < shards; i++) {
 		if (channels[i].crash.is_stopped)
@@ -145,8 +148,9 @@ bool live_cuts_advance(struct live_cuts *cuts, struct worker_channel *channels, 
 	for (unsigned i = 0; i < shards; i++) {
 		struct shard_sections *s = &cuts->sections[i];
 		read_rest(s, &channels[i]);
-		const uint64_t position = pass_sections(s, cut->end[i], cut->point,
-							load_acquire(&channels[i].page->replica.begin));
+		const uint64_t position =
+			pass_sections(s, cut->end[i], cut->point,
+				      load_acquire(&channels[i].page->replica.begin));
 		has_moved |= position > cuts->latest[i];
 		cuts->latest[i] = max_u64(cuts->latest[i], position);
 		BH_ASSERT(cuts->latest[i] <= s->read);

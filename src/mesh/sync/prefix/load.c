@@ -121,7 +121,8 @@ static void use_workers_vectors(struct mesh *m)
 static void give_up(struct mesh *m, const char *cause)
 {
 	events_log(m, true,
-		   "cannot load " REDO_FILE_NAME ": %s; clients wait until a peer has sent the data "
+		   "cannot load " REDO_FILE_NAME
+		   ": %s; clients wait until a peer has sent the data "
 		   "again",
 		   cause);
 	use_workers_vectors(m);
@@ -175,7 +176,8 @@ static bool find_last_segment(struct loading *load, struct record_file *f)
 	while ((result = read_record(load, f)) == RECORD_READ) {
 		struct slice item;
 		unsigned type;
-		for (size_t len; (len = segment_peek_item(fifo_bytes(&load->unread), &type, &item)) != 0;
+		for (size_t len;
+		     (len = segment_peek_item(fifo_bytes(&load->unread), &type, &item)) != 0;
 		     fifo_consume(&load->unread, len)) {
 			if (!scan_item(load, type, item))
 				return true;
@@ -329,7 +331,8 @@ static bool is_dispensable(const struct mesh *m)
 		return false;
 	if (m->consensus != NULL)
 		return cut_precedes(m->consensus->log.cut,
-				    (struct cut_id){ m->consensus->log.term, m->consensus->log.committed });
+				    (struct cut_id){ m->consensus->log.term,
+						     m->consensus->log.committed });
 	return l != NULL && !partset_is_empty(&l->primary.stance.writing) &&
 	       elapsed_us(m, l->stream->received_us) < SILENCE_US;
 }
@@ -354,7 +357,8 @@ static void end_pass(struct mesh *m, struct loading *load)
 	}
 	load->vain_passes += partset_count(&load->missing) >= load->missing_before;
 	if (!may_pass || is_forced(m) ||
-	    (refusal == REFUSAL_MEMORY && load->vain_passes >= VAIN_PASSES_MAX && is_dispensable(m))) {
+	    (refusal == REFUSAL_MEMORY && load->vain_passes >= VAIN_PASSES_MAX &&
+	     is_dispensable(m))) {
 		give_up(m, refusal_text(refusal != REFUSAL_NONE ? refusal : REFUSAL_GAP));
 		return;
 	}

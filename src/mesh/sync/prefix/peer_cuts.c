@@ -150,7 +150,8 @@ bool peer_cuts_can_complete(const struct mesh *m, const struct partset *partitio
 		const struct large_delta *large = &m->intake.large[p];
 		bool is_coming = large->received == 0;
 		for (unsigned i = 0; i < count; i++)
-			is_coming |= vector_covers(stored_get(&senders[i]->cut.of[p]), large->stamp);
+			is_coming |=
+				vector_covers(stored_get(&senders[i]->cut.of[p]), large->stamp);
 		if (!is_coming && !vector_covers(stored_get(&m->partition[p].fed), large->stamp))
 			return false;
 	}
@@ -221,7 +222,8 @@ static void answer(struct mesh *m, struct peer_link *l)
 	for (unsigned p = 0; p < BH_PARTITIONS && is_whole; p++) {
 		const struct mesh_partition *part = &m->partition[p];
 		wire_put_u8(out, p);
-		wire_put_vector(out, stored_get(prefix_has_writes(m) ? &part->applied : &part->fed));
+		wire_put_vector(out,
+				stored_get(prefix_has_writes(m) ? &part->applied : &part->fed));
 	}
 	wire_end_section(out, begin);
 	l->cut.owes_answer = false;

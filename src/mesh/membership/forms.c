@@ -6,7 +6,7 @@
  * Invariant: a partition becomes plain only while every member is connected, agrees, and has
  * reported no write that the primary lacks.
  */
-#include "primary/forms.h"
+#include "membership/forms.h"
 
 #include "bulkhead/store/replicated.h"
 #include "membership/members.h"
