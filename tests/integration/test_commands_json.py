@@ -186,7 +186,7 @@ def test_ttl_watch_tracking_and_events(node, client):
     assert [listener.read()[2] for _ in range(3)] == [b"json.numincrby", b"json.set", b"json.del"]
 
 
-def test_prefix_documents_are_read_directly(node, client):
+def test_whole_documents_are_read_directly(node, client):
     stored(client, "[1]")
 
     def are_direct():

@@ -486,8 +486,7 @@ static void check_cluster(const struct node *node, struct health *h)
 	check_catch_up(&view.status.mesh, is_current, h);
 	if (gossippage_refuses_reads(node->gossip_page, clock_mono_ms()))
 		health_add(h, HEALTH_CATCHING_UP, "",
-			   "the replica lacks the rest of a transaction, reads of those keys "
-			   "get LOADING");
+			   "the replica is taking its primary's data, and reads get LOADING");
 	if (cluster_mode(&node->settings).merges_causally)
 		check_causality(node, is_current ? view.status.mesh.gate : MESH_GATE_OPEN, h);
 }
