@@ -811,6 +811,7 @@ EXTRA_DIST += \
 	tests/process/test_remedies_node.py \
 	tests/process/test_remedies_requests.py \
 	tests/process/test_rename.py \
+	tests/process/test_replica_prefix.py \
 	tests/process/test_replicated_users.py \
 	tests/process/test_request_memory.py \
 	tests/process/test_script_cache.py \

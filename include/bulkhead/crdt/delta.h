@@ -7,8 +7,8 @@
  *   context     the origin's vector before the transaction
  *   operations  the rest; private to src/crdt
  *
- * If the context is plain (crdt/term.h), the operations are effects. They do not merge, and fit only
- * the state that the context names.
+ * If the context is plain (crdt/term.h), the operations are effects. They do not merge, and fit
+ * only the state that the context names.
  *
  *   span:    last u64 | ms(last) - epoch_start_ms varint | epoch_start_ms - first_ms varint
  *   vector:  count u8 | spans

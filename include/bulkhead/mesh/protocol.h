@@ -174,7 +174,8 @@ enum peer_type {
 	PEER_CUT_VECTORS,
 	/* From version 5 on: enum peer_wish u8, when it changes. */
 	PEER_WISH,
-	/* From version 5 on: the bytes of the sender's data as a varint, when they have changed much. */
+	/* From version 5 on: the bytes of the sender's data as a varint, when they have changed
+	 * much. */
 	PEER_DATA_SIZE,
 };
 

@@ -1,10 +1,10 @@
 /* Per-element dots of hashes, sets and sorted sets.
  *
- * While replicated_keeps_metadata() holds, in databases for which db_holds_data() is true, every element carries the
- * stamp of the last effect that wrote it, whether or not a sink received that effect. Storing a
- * whole value (a copy, a move, a *STORE result) gives all its elements one new dot. Writing a set
- * or sorted set member again unchanged gives it a new dot too, and emits a REFRESH effect. Replay
- * and merges choose the dot through sh->tx.fixed_stamp.
+ * While replicated_keeps_metadata() holds, in databases for which db_holds_data() is true, every
+ * element carries the stamp of the last effect that wrote it, whether or not a sink received that
+ * effect. Storing a whole value (a copy, a move, a *STORE result) gives all its elements one new
+ * dot. Writing a set or sorted set member again unchanged gives it a new dot too, and emits a
+ * REFRESH effect. Replay and merges choose the dot through sh->tx.fixed_stamp.
  *
  * An element written before membership began has the dot 0; after a checkpoint it may have its
  * key's stamp instead.

@@ -98,7 +98,8 @@ static bool wins_fork(const struct mesh *m, const struct peer_link *l, unsigned 
 				     : has_latest_write(m, l, 0, BH_PARTITIONS));
 }
 
-/* The history of a sole primary spans all partitions, also those that its successor has not marked. */
+/* The history of a sole primary spans all partitions, also those that its successor has not
+ * marked. */
 static bool has_other_history(const struct mesh *m, const struct peer_link *l)
 {
 	bool has = false;

@@ -6,10 +6,10 @@
  * source's window bounds those that wait. They also wait while the worker's disk is behind, since
  * the worker could only wait for it together with its clients.
  *
- * A node that has much of the partition compares it first (crdt/diff.h). It takes a copy only if the
- * diff is large and both copies fit in memory, since clients are served throughout then. Without
- * that room the diff goes to disk (spool.c). A partition that has diverged is not compared, but
- * always takes the copy, which replaces it. Without room for both, the copy goes to disk.
+ * A node that has much of the partition compares it first (crdt/diff.h). It takes a copy only if
+ * the diff is large and both copies fit in memory, since clients are served throughout then.
+ * Without that room the diff goes to disk (spool.c). A partition that has diverged is not compared,
+ * but always takes the copy, which replaces it. Without room for both, the copy goes to disk.
  *
  * The replica of a sole primary does none of that. Its copies go to the redo file (prefix/redo.c).
  *
@@ -213,8 +213,9 @@ void copy_on_piece(struct mesh *m, struct peer_link *l, struct wire *in)
 
 /* ---- comparisons ---- */
 
-/* Plain partitions cannot be compared, and the answers of release 0.4.0 can leave removed elements in
- * place. The source then sends its copy, which goes to the spool if there is no room in memory. */
+/* Plain partitions cannot be compared, and the answers of release 0.4.0 can leave removed elements
+ * in place. The source then sends its copy, which goes to the spool if there is no room in
+ * memory. */
 static bool compares_keys(const struct mesh *m, unsigned p)
 {
 	const struct repair *r = &m->partition[p].repair;

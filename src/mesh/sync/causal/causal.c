@@ -1,5 +1,5 @@
-/* Starts a round (sync/rounds.c) whenever causal mode has something to merge, a cut to make or a gate
- * to move, and passes on the cut that it yields.
+/* Starts a round (sync/rounds.c) whenever causal mode has something to merge, a cut to make or a
+ * gate to move, and passes on the cut that it yields.
  */
 #include "sync/causal/causal.h"
 

@@ -90,8 +90,8 @@ bool terms_hold_delta(const struct mesh *m, const struct delta *delta)
 	       (terms_apply(m) && (may_be_writing(m, p) || !vector_includes(&delta->context, fed)));
 }
 
-/* A plain partition takes only its next delta. Elsewhere a delta without operations changes no data,
- * and one without a context is of a node that joins. */
+/* A plain partition takes only its next delta. Elsewhere a delta without operations changes no
+ * data, and one without a context is of a node that joins. */
 bool terms_refuse_delta(const struct mesh *m, const struct delta *delta)
 {
 	const struct vector *fed = stored_get(&m->partition[delta->partition].fed);
@@ -104,10 +104,10 @@ bool terms_refuse_delta(const struct mesh *m, const struct delta *delta)
 
 /* ---- marking ---- */
 
-/* Returns the least term that tells the partition's history from any other, or 0. After a handover it
- * needs none, since the successor has every write. But if that happened on one side of a split, and
- * the other side had a failover, the winning record may have the lower term in its vector. A peer
- * with the same term can have other writes if either node was restored from a backup. */
+/* Returns the least term that tells the partition's history from any other, or 0. After a handover
+ * it needs none, since the successor has every write. But if that happened on one side of a split,
+ * and the other side had a failover, the winning record may have the lower term in its vector. A
+ * peer with the same term can have other writes if either node was restored from a backup. */
 static uint64_t least_term(const struct mesh *m, unsigned p, uint64_t of_record)
 {
 	const struct leadership_record *record = &m->members.table.primary[p];

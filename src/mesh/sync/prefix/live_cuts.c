@@ -1,5 +1,5 @@
-/* Turns the cuts of a primary's WALs (log/cut.h) into positions in its backlogs. The workers take no
- * part, so a busy or absent one holds up nothing unless it lacks its part of an operation.
+/* Turns the cuts of a primary's WALs (log/cut.h) into positions in its backlogs. The workers take
+ * no part, so a busy or absent one holds up nothing unless it lacks its part of an operation.
  *
  * Invariant: `latest` is a cut and never goes back. The earlier cuts ascend to it.
  */

@@ -14,8 +14,8 @@ void redo_note_copy(struct redo *r, const struct piece *piece, const struct vect
 /* Returns true while the disk has to catch up. */
 bool redo_is_behind(const struct redo *r);
 bool redo_awaits_copy(const struct mesh *m);
-/* Ends the segment, whose writes form a cut. Only strong mode names it. Returns false if that has to
- * wait. */
+/* Ends the segment, whose writes form a cut. Only strong mode names it. Returns false if that has
+ * to wait. */
 bool redo_seal(struct mesh *m, struct cut_id cut, struct slice libraries);
 void redo_discard(struct redo *r);
 /* Hands a sealed segment to load.c once it is durable. Returns 0, or the errno of a write that has

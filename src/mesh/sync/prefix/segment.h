@@ -1,5 +1,5 @@
-/* A segment of the redo file is a sequence of items, each a type u8 and a byte string. The items are
- * cut into records (sync/records.h) at any place, but a segment begins with a new record.
+/* A segment of the redo file is a sequence of items, each a type u8 and a byte string. The items
+ * are cut into records (sync/records.h) at any place, but a segment begins with a new record.
  *
  *   those of struct held   as there
  *   WORKER_LOAD_PIECE      a piece of a copy (crdt/copy.h)
