@@ -621,7 +621,7 @@ EXTRA_DIST += \
 	tests/model/yield.pml \
 	tests/model/torn.pml \
 	tests/model/delegation.pml \
-	tests/model/whole.pml \
+	tests/model/prefix.pml \
 	tests/model/hold.pml \
 	tests/model/log.pml \
 	tests/model/cut.pml \
@@ -638,7 +638,6 @@ EXTRA_DIST += \
 	tests/model/reshard.pml \
 	tests/model/flush.pml \
 	tests/model/resize.pml \
-	tests/model/base.pml \
 	tests/model/bits.pml \
 	tests/model/counter.pml \
 	tests/model/causal.pml \
@@ -795,7 +794,7 @@ EXTRA_DIST += \
 	tests/process/test_health.py \
 	tests/process/test_diverged.py \
 	tests/process/test_huge_pages.py \
-	tests/process/test_torn.py \
+	tests/process/test_replica_prefix.py \
 	tests/process/test_health_cluster.py \
 	tests/process/test_maelstrom.py \
 	tests/process/test_pubsub.py \

@@ -1,78 +1,62 @@
-/* A torn replica shows no part, and remembers that it is torn (src/mesh/sync/whole/loose.c).
+/* A replica's readers see only cuts while it loads a segment (src/mesh/sync/prefix/load.c).
  *
- * Gossip feeds the two parts of a transaction outside a round, each at any time or never. The node may
- * restart, which loses all but the workers' data and the member table. A split read passes its proxy,
- * and then runs on each shard at any time. A set of partitions is a mask.
+ * Gossip closes two partitions, has each dropped and filled with its new value, and opens them. A
+ * read passes its proxy, and then runs on each shard at any time. It is of both partitions, or
+ * with SINGLE of the first. A direct read is checked like the latter.
  *
- * READ: a read that succeeds has both parts or none.
- * LEAD: so has a node that believes that it is whole.
+ * READ: a read that succeeds has the old values or the new ones.
  *
  * Mutants:
- *   OPEN_WHEN_FED  a partition opens before its worker has reported the part
+ *   CLOSE_LATE     gossip sends the workers their requests before it closes the partitions
+ *   OPEN_WHEN_FED  the partitions open before the workers have answered
  *   NO_WORKER      only the proxy checks
- *   NO_KEY         the worker runs a read that was sent before the closed partitions changed
- *   NO_SAVE        gossip feeds before the member table is saved
+ *   NO_KEY         the worker runs a split read that was sent before the closed partitions changed
  */
-#define ALL 3
-#ifdef OPEN_WHEN_FED
-#define LACKING (is_unknown -> ALL : (loose -> ALL & ~fed : 0))
+mtype = { OLD, DROPPED, NEW };
+
+mtype data[2] = OLD;
+bool is_closed, is_fed, is_sent, is_old;
+
+inline publish(closed) {
+	d_step { is_closed = closed; is_old = is_sent }
+}
+
+active proctype gossip() {
+#ifdef CLOSE_LATE
+	is_fed = true;
+	publish(true);
 #else
-#define LACKING (is_unknown -> ALL : (loose -> ALL & ~applied : 0))
+	publish(true);
+	is_fed = true;
 #endif
-#define CLOSED (loose == ALL -> LACKING : LACKING & ~loose)
-
-byte fed, data, applied, loose, table, saved, closed;
-bool is_unknown, is_sent, is_old;
-
-inline publish() {
-	is_old = is_old || (is_sent && closed != CLOSED);
-	closed = CLOSED
+#ifndef OPEN_WHEN_FED
+	data[0] == NEW && data[1] == NEW;
+#endif
+	publish(false)
 }
 
-inline feed(p) {
-	if
-#ifndef NO_SAVE
-	:: saved & p
+active [2] proctype worker() {
+	is_fed -> data[_pid - 1] = DROPPED;
+	data[_pid - 1] = NEW
+}
+
+#if defined(NO_WORKER)
+#define IS_REFUSED false
+#elif defined(NO_KEY) || defined(SINGLE)
+#define IS_REFUSED is_closed
 #else
-	:: table & p
+#define IS_REFUSED (is_closed || is_old)
 #endif
-		-> fed = fed | p; loose = loose | p; publish()
-	:: else -> table = table | p
-	fi
-}
-
-active proctype node() {
-end:	do
-	:: d_step { !(fed & 1) -> feed(1) }
-	:: d_step { !(fed & 2) -> feed(2) }
-	:: d_step { saved != table -> saved = table }
-	:: d_step { fed & ~data & 1 -> data = data | 1 }
-	:: d_step { fed & ~data & 2 -> data = data | 2 }
-	:: d_step { applied != data -> applied = data; publish() }
-	:: d_step { applied == ALL && !is_unknown -> loose = 0; table = 0; publish() }
-	:: d_step { is_unknown -> is_unknown = false; publish() } /* a primary answers */
-	:: d_step { !is_sent -> /* a restart */
-		fed = data; applied = data; table = saved; loose = saved; is_unknown = saved != 0;
-		publish()
-	}
-	:: assert(is_unknown || loose || data == 0 || data == ALL)
-	od
-}
-
-inline run_part(p) {
-#if defined(NO_KEY)
-	is_refused = is_refused || (closed & p);
-#elif !defined(NO_WORKER)
-	is_refused = is_refused || (closed & p) || is_old;
-#endif
-	seen = seen | (data & p)
-}
 
 active proctype reader() {
-	byte seen;
+	mtype first, second;
 	bool is_refused;
-end:	d_step { closed == 0 -> is_sent = true }
-	d_step { run_part(1) }
-	d_step { run_part(2) }
-	assert(is_refused || seen == 0 || seen == ALL)
+	d_step { !is_closed -> is_sent = true }
+	d_step { is_refused = IS_REFUSED; first = data[0] }
+#ifdef SINGLE
+	second = first;
+#else
+	d_step { is_refused = is_refused || IS_REFUSED; second = data[1] }
+#endif
+	assert(is_refused || first == second && first != DROPPED)
 }
