@@ -161,8 +161,6 @@ EXTRA_DIST += \
 	docs/adr/0161-one-table-of-operations.md \
 	docs/adr/0170-query-extras-cost-nothing-unless-used.md \
 	docs/adr/0187-a-term-orders-definitions.md \
-	docs/adr/0190-a-torn-replica-closes-the-partitions-that-lack-a-part.md \
-	docs/adr/0191-the-member-table-says-that-a-replica-is-torn.md \
 	docs/adr/0196-a-revocation-holds-against-concurrent-changes.md \
 	docs/adr/0200-the-search-process-saves-its-indexes.md \
 	docs/adr/0201-old-fields-answer-during-alter.md \
@@ -173,7 +171,6 @@ EXTRA_DIST += \
 	docs/adr/0207-a-document-travels-as-stretches-of-one-walk.md \
 	docs/adr/0208-small-collections-have-no-spare-room.md \
 	docs/adr/0210-copies-of-a-large-element-are-mapped-from-disk.md \
-	docs/adr/0215-a-torn-replica-can-roll-back.md \
 	docs/adr/0216-data-that-nobody-waited-for.md \
 	docs/adr/0230-without-a-wal-the-node-fails-as-a-whole.md \
 	docs/adr/0240-every-copy-is-a-cut.md \
@@ -181,6 +178,7 @@ EXTRA_DIST += \
 	docs/adr/0245-unwritten-frames-are-mirrored.md \
 	docs/adr/0253-wait-confirms-a-position-in-one-history.md \
 	docs/adr/0254-no-node-leads-while-a-member-is-ahead.md \
+	docs/adr/0260-a-partition-with-one-writer-is-plain.md \
 	docs/adr/0206-packages-are-built-with-a-profile.md \
 	docs/adr/0162-eviction-aims-at-an-allowance.md \
 	docs/adr/0163-an-index-that-lags-holds-its-own-writers.md \
@@ -189,7 +187,7 @@ EXTRA_DIST += \
 	docs/adr/0166-leading-commands-of-a-transaction-run-first.md \
 	docs/adr/0167-a-start-checks-the-clock-with-the-peers.md \
 	docs/adr/0168-a-new-node-asks-all-members-first.md \
-	docs/adr/0171-a-replica-merges-a-transaction-in-a-round.md \
+	docs/adr/0171-every-replica-is-a-prefix.md \
 	docs/adr/0188-a-large-removal-is-a-range.md \
 	docs/adr/README.md \
 	docs/internals/CODE.md \

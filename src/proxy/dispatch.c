@@ -590,7 +590,7 @@ static void add_read(const struct command *cmd, uint32_t argc, const struct arg 
 	footprint_add_read(read, cmd, argc, argv);
 }
 
-/* On a replica that has only a part of a transaction. */
+/* On a replica that has closed partitions. */
 __attribute__((noinline)) static enum dispatch_result await_parts(struct client *c,
 								  const struct call *call,
 								  const struct partset *closed)

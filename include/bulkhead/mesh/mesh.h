@@ -379,7 +379,7 @@ struct mesh_status {
 	uint32_t catch_up;           /* enum mesh_catch_up */
 	uint32_t missing_partitions; /* in which it has not caught up */
 	uint32_t gate;               /* enum mesh_gate */
-	uint32_t torn_s_ago;         /* + 1, since it began to lead with half a transaction; or 0 */
+	uint32_t torn_s_ago;         /* + 1, since it began to lead although it was torn; or 0 */
 	uint64_t gate_timeouts, pending_bytes;
 	struct mesh_placement_status placement;
 	struct mesh_primary_status primary;

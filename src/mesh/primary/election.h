@@ -5,7 +5,7 @@
 
 /* Finds out whether this node is unhealthy, and which partitions it is ready to lead. */
 void election_assess(struct mesh *m);
-/* Returns true if this node must not lead, because it may have half of a transaction. */
+/* Returns true if this node must not lead, because its data is at no cut. */
 bool election_is_torn(const struct mesh *m);
 /* Orders the nodes as primaries of a partition; the highest is preferred. Below 2^48. */
 uint64_t election_priority(const struct mesh *m, unsigned p, unsigned node_id);

@@ -77,7 +77,7 @@ static bool is_a_shard_merging(void)
 	return false;
 }
 
-/* A cut would pass a part of a transaction on (ADR 190). */
+/* A cut would pass on data that the primary never had as a whole (ADR 171). */
 static bool is_torn(void)
 {
 	return proxy.gossip != NULL && proxy.gossip->closed.since_ms != 0;

@@ -1,4 +1,4 @@
-/* Reads on a replica that has a part of a transaction without the others (ADR 190). */
+/* Reads on a replica that is loading or torn (ADR 171). */
 #ifndef BULKHEAD_PROXY_REDIRECT_TORN_H
 #define BULKHEAD_PROXY_REDIRECT_TORN_H
 
