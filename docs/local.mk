@@ -120,7 +120,6 @@ EXTRA_DIST += \
 	docs/adr/0109-undo-an-unfinished-conversion.md \
 	docs/adr/0110-saved-passwords-follow-requirepass.md \
 	docs/adr/0114-leases-overtake-data.md \
-	docs/adr/0116-a-replica-keeps-its-last-cut-on-disk.md \
 	docs/adr/0117-a-placement-rule-belongs-to-the-dataset.md \
 	docs/adr/0118-connections-are-packed.md \
 	docs/adr/0119-a-sequence-lock-per-partition.md \

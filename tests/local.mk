@@ -641,7 +641,6 @@ EXTRA_DIST += \
 	tests/model/bits.pml \
 	tests/model/counter.pml \
 	tests/model/causal.pml \
-	tests/model/rollback.pml \
 	tests/model/spool.pml \
 	tests/model/round.pml \
 	tests/model/group.pml \

@@ -1,6 +1,6 @@
-/* A replica in strong mode may drop a partition before it has the new copy (ADR 116), and earlier
- * releases did so in every mode. The partition is missing from its PARTITION_DROP until its vector
- * grows again, or until the shard has a whole cut.
+/* A replica drops a partition before it loads the new copy from its redo file (ADR 171). The
+ * partition is missing from its PARTITION_DROP until its vector grows again, or until the shard has
+ * a whole cut.
  *
  * Only the WAL shows that: in a checkpoint, a dropped partition looks like an empty one. A member
  * without a partition counts as absent (manifest.h), so a restore point in an absence is built from
