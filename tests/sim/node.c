@@ -142,7 +142,8 @@ static void serve(struct worker *w)
 		check_request(w, message);
 		causal_note_request(w, message);
 		const enum refusal pressure = worker_begin_request(w, message.len);
-		sim.states_merged += message.ptr[0] == WORKER_STATE_PUT;
+		sim.states_merged +=
+			message.ptr[0] == WORKER_STATE_PUT || message.ptr[0] == WORKER_LOAD_DROP;
 		sim.pieces +=
 			message.ptr[0] == WORKER_COPY_PUT || message.ptr[0] == WORKER_LOAD_PIECE;
 		w->is_loading = message.ptr[0] == WORKER_LOAD_DROP ||

@@ -248,8 +248,8 @@ START_TEST(test_members_outdated_node_is_refused_until_it_is_upgraded)
 	sim_run(SECOND);
 	unsigned write = workload_increment(c, 0);
 	sim_run(SECOND);
-	assert_contains(node_status(a)->last_rejection, "speaks only version 4; upgrade that node");
-	ck_assert(has_logged(c, "unsupported peer protocol version 5"));
+	assert_contains(node_status(a)->last_rejection, "speaks only version 5; upgrade that node");
+	ck_assert(has_logged(c, "unsupported peer protocol version 6"));
 	ck_assert_str_eq(state_of(a, c), "absent");
 	upgrade(c);
 	ck_assert(node_has(b, write));

@@ -686,7 +686,7 @@ START_TEST(test_mesh_names_bad_messages)
 	};
 	start_healthy();
 	socket_close(connect_stranger(PEER_VERSION + 1, NULL, 0), NULL);
-	assert_contains(node_status(a)->last_rejection, "protocol version 5");
+	assert_contains(node_status(a)->last_rejection, "protocol version 6");
 	for (size_t i = 0; i < COUNT_OF(cases); i++) {
 		socket_close(connect_stranger(PEER_VERSION, cases[i].bytes, sizeof(cases[i].bytes)),
 			     NULL);

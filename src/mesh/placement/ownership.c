@@ -307,11 +307,17 @@ static bool is_synced(struct mesh *m, unsigned p, bool has_all_members)
 	return has_reached_all || FAULT_BREAKS("ownership.synced");
 }
 
+/* A claim is a write, so it would set this copy apart from a plain one that has yet to arrive. */
 static void claim(struct mesh *m, unsigned p)
 {
 	const uint8_t field = (uint8_t)p;
 	struct worker_channel *channel = m->partition[p].channel;
-	if (channel_has_room(channel, WINDOW_BYTES) && !channel->is_polling)
+	for (unsigned i = 0; i < m->links; i++) {
+		if (vector_is_plain(stored_get(&m->link[i]->report.latest[p])))
+			return;
+	}
+	if (m->integrity.state == DATA_WHOLE && channel_has_room(channel, WINDOW_BYTES) &&
+	    !channel->is_polling)
 		channel_put(channel, WORKER_CLAIM, (struct slice){ &field, 1 });
 }
 
