@@ -8,7 +8,8 @@
  *
  * An effect that no command expresses becomes the key's whole value. A large value is *deferred*:
  * it is written once, at the end, and earlier transactions only name its key. The same goes for a
- * key with unsent writes in the checkpoint.
+ * key with unsent writes in the checkpoint. A move becomes the value of its target and the removal
+ * of its source, because the source may have another value when the file is replayed.
  *
  * Invariant: unless unsent_export() returns false, the file has every unsent write.
  */
@@ -72,6 +73,7 @@ struct scan {
 	unsigned node_id;
 	struct tracked_key *tracked, **buckets;
 	uint64_t tracked_bytes;
+	struct buf moves;  /* each KEY_MOVE of the first pass, followed by its length as a size_t */
 	struct copy *copy; /* of their values; NULL if there are none */
 
 	struct unsent_part part;
@@ -240,6 +242,31 @@ static bool survey_checkpoint(void *arg, const struct stored_effect *stored)
 	return true;
 }
 
+static void note_move(struct scan *s, const struct effect *move)
+{
+	const size_t begin = s->moves.len;
+	effect_encode(move, &s->moves);
+	const size_t len = s->moves.len - begin;
+	buf_append(&s->moves, &len, sizeof(len));
+}
+
+/* A tracked value may have been built under other names. The last move comes first, so that one
+ * pass follows a whole chain. Returns true if it has tracked further keys. */
+static bool track_sources(struct scan *s)
+{
+	const uint64_t before = s->tracked_bytes;
+	for (size_t end = s->moves.len, len; end > 0; end -= len) {
+		struct effect move;
+		end -= sizeof(len);
+		memcpy(&len, s->moves.data + end, sizeof(len));
+		(void)effect_decode((const uint8_t *)s->moves.data + end - len, len, &move);
+		const struct effect source = effect_source_removal(&move);
+		if (find_tracked(s, &move) != NULL)
+			(void)track(s, &source);
+	}
+	return s->tracked_bytes != before;
+}
+
 static bool survey_frame(void *arg, const struct wal_view *frame)
 {
 	struct wire in = effects_of(frame);
@@ -249,6 +276,8 @@ static bool survey_frame(void *arg, const struct wal_view *frame)
 			continue;
 		note_vector(&e, p);
 		p->drops += e.kind == EFFECT_PARTITION_DROP;
+		if (e.kind == EFFECT_KEY_MOVE)
+			note_move(arg, &e);
 		if (is_client_write(&e) && commands_need_value(&e) &&
 		    !vector_covers(&p->primary, e.stamp))
 			(void)track(arg, &e);
@@ -314,6 +343,11 @@ static bool put_value(struct scan *s, const struct tracked_key *t, uint64_t byte
 static void apply(struct scan *s, const struct stored_effect *stored)
 {
 	const struct effect *e = stored->effect;
+	struct effect removal;
+	if (e->kind == EFFECT_KEY_MOVE && find_tracked(s, e) == NULL) {
+		removal = effect_source_removal(e);
+		e = &removal;
+	}
 	if (s->copy == NULL || (e->key != NULL && find_tracked(s, e) == NULL))
 		return;
 	struct shard *sh = &s->copy->sh;
@@ -405,8 +439,12 @@ static bool translate_frame(void *arg, const struct wal_view *frame)
 		if (e.kind == EFFECT_MEMBERSHIP)
 			s->node_id = (unsigned)e.count;
 		note_replacement(&e, with_span);
-		if (is_unsent(&e, with_span))
+		if (is_unsent(&e, with_span)) {
+			const struct effect source = effect_source_removal(&e);
 			put_write(s, &e);
+			if (e.kind == EFFECT_KEY_MOVE)
+				put_write(s, &source);
+		}
 		apply(s, &(struct stored_effect){ .effect = &e, .last = BH_PARTITIONS - 1 });
 	}
 	for (; s->changed != NULL; s->changed = s->changed->next_changed)
@@ -434,6 +472,9 @@ static void export_shard(const struct source *source)
 	static struct copy copy;
 	struct scan s = { .source = source, .buckets = mem_calloc(BUCKETS, sizeof(*s.buckets)) };
 	read_files(&s, survey_checkpoint, survey_frame);
+	while (track_sources(&s))
+		;
+	buf_free(&s.moves);
 	defer_keys_of_checkpoint(&s);
 	if (s.tracked != NULL) {
 		s.copy = &copy;

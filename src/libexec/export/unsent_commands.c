@@ -216,6 +216,7 @@ bool commands_need_value(const struct effect *e)
 	case EFFECT_STREAM_SET_ID:
 	case EFFECT_GROUP_SET:
 	case EFFECT_IMAGE_SET:
+	case EFFECT_KEY_MOVE:
 	case EFFECT_TYPE_OP:
 		return true;
 	default:
