@@ -214,8 +214,8 @@ static enum audit_result serve_put(struct replica *r, const struct audit *a, str
 /* What is left of a plain partition's metadata differs from node to node. */
 static bool can_scan(const struct replica *r, unsigned partition)
 {
-	return !r->is_unfinished[partition] &&
-	       (!replica_is_plain(r, partition) || (replicated_membership(r->sh) & MEMBERSHIP_SHED));
+	return !r->is_unfinished[partition] && (!replica_is_plain(r, partition) ||
+						(replicated_membership(r->sh) & MEMBERSHIP_SHED));
 }
 
 static enum audit_result serve(struct replica *r, const struct audit_head *head, struct wire *in,

@@ -26,7 +26,8 @@ static void add_keys(struct window *w, const struct replica *r, struct slice del
 		struct wire op = wire_of(wire_bytes(&ops));
 		const unsigned head = wire_u8(&op);
 		const unsigned db = is_plain ? wire_u8(&op) : head >> OP_DB_SHIFT;
-		(void)wire_take(&op, sizeof(uint8_t) + sizeof(uint64_t)); /* what precedes the key */
+		(void)wire_take(&op,
+				sizeof(uint8_t) + sizeof(uint64_t)); /* what precedes the key */
 		const struct slice name = wire_bytes(&op);
 		if (op.is_bad || db >= BH_MEMBER_DBS ||
 		    (!is_plain && (head & (BH_MEMBER_DBS - 1)) == OP_FLUSH))

@@ -334,7 +334,8 @@ static enum refusal apply_body(struct merge *m)
 {
 	struct replica *r = m->r;
 	const bool was_plain = vector_is_plain(&m->ours);
-	const bool is_plain = span_term(m->span) != 0 ? replica_is_plain(r, m->partition) : was_plain;
+	const bool is_plain =
+		span_term(m->span) != 0 ? replica_is_plain(r, m->partition) : was_plain;
 	if ((was_plain || is_plain) && !vector_includes(m->theirs, &m->ours))
 		return REFUSAL_DIVERGED;
 	if (was_plain != is_plain)

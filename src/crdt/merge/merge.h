@@ -16,7 +16,6 @@ void merge_dump_key(struct replica *r, unsigned db, const struct key *k, struct 
 bool merge_load_key(struct replica *r, unsigned db, const struct key *k, const struct vector *seen,
 		    struct wire *state);
 
-
 /* Returns why a state with that vector cannot be merged now. */
 enum refusal merge_check_vector(struct replica *r, unsigned partition, const struct vector *theirs);
 /* Adds it to the partition's. In the open transaction. Returns false if that is full. */

@@ -126,6 +126,9 @@ uint64_t prune_ops(struct tx_log *log, const struct tx_savepoint *since)
 	prune_kind(&(struct prune){ .sh = sh, .put_removal = put_removing_effects }, since,
 		   add_effect);
 	if (replicated_keeps_metadata(sh))
-		prune_kind(&(struct prune){ .sh = sh, .put_removal = put_removal, .is_absent = is_absent }, since, add_operation);
+		prune_kind(&(struct prune){ .sh = sh,
+					    .put_removal = put_removal,
+					    .is_absent = is_absent },
+			   since, add_operation);
 	return sh->recording.ops.len - since->ops_len;
 }

@@ -441,7 +441,8 @@ static void section_begun(struct shard *sh, struct log_point point)
 {
 	struct replica *r = replica_of(sh);
 	if (sh->fence.has_primary && !sh->fence.is_in_use && !r->config.has_gate)
-		append(r, BACKLOG_SECTION, (struct slice){ (const uint8_t *)&point, sizeof(point) });
+		append(r, BACKLOG_SECTION,
+		       (struct slice){ (const uint8_t *)&point, sizeof(point) });
 }
 
 static void committed(struct shard *sh)

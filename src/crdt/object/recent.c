@@ -35,12 +35,13 @@ uint64_t recent_position(const struct replica *r, unsigned depth)
 	return recent_is_oldest(r, depth) ? r->sh->page->replica.begin : r->recent[depth].position;
 }
 
+/* Effects cannot be merged, so a plain stretch of the history is a gap in the backlog. */
 static bool is_wanted(const struct backlog_record *record, unsigned partition,
 		      const struct vector *seen, struct delta *ret)
 {
 	return (record->kind == BACKLOG_OWN || record->kind == BACKLOG_MERGED) &&
 	       record->payload.ptr[0] == partition && delta_decode(record->payload, ret) &&
-	       !vector_covers(seen, ret->span.last);
+	       !vector_covers(seen, ret->span.last) && !vector_is_plain(&ret->context);
 }
 
 bool recent_next(struct wire *records, unsigned partition, const struct vector *seen,

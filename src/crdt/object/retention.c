@@ -91,8 +91,7 @@ void retention_update(struct replica *r)
 	update_dropping(r);
 	update_contact(r);
 	uint64_t reclaim_ms = later(r->received_ms, before(now(r), r->config.expire_hold_ms));
-	/* With primaries, a member that is away takes no writes. */
-	if (r->retention.is_dropping || sh->fence.has_primary)
+	if (r->retention.is_dropping)
 		reclaim_ms = later(reclaim_ms, r->retention.heard_ms);
 	if (is_short(r))
 		reclaim_ms = later(reclaim_ms, before(sh->now_ms, SHORT_HOLD_MS));
@@ -151,8 +150,6 @@ uint64_t retention_range_limit(const struct replica *r)
 bool retention_drops_part(const struct replica *r, unsigned partition, uint64_t dot)
 {
 	const struct retention *t = &r->retention;
-	if (r->sh->fence.has_primary) /* its owner writes again only after it has seen this */
-		return true;
 	if (stamp_node(dot) == r->config.node_id) /* of an epoch that stays apart */
 		return t->is_dropping || retention_has_earlier_epochs(r, partition);
 	for (unsigned i = 0; i < t->members; i++) {
@@ -172,8 +169,7 @@ bool retention_has_earlier_epochs(const struct replica *r, unsigned partition)
 
 bool retention_doubts_part(const struct replica *r, uint64_t dot)
 {
-	return dot <= r->retention.apart_stamp && !r->sh->fence.has_primary &&
-	       !FAULT_BREAKS("retention.same_part");
+	return dot <= r->retention.apart_stamp && !FAULT_BREAKS("retention.same_part");
 }
 
 bool retention_may_rewrite(const struct replica *r, unsigned partition)

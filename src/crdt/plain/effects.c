@@ -54,7 +54,8 @@ static bool has_room(struct replica *r, const struct effect *e)
 void effects_record(struct replica *r, const struct effect *e)
 {
 	struct shard *sh = r->sh;
-	const unsigned hint = e->kind == EFFECT_GROUP_SET ? (unsigned)e->count : sh->recording.intent.use;
+	const unsigned hint =
+		e->kind == EFFECT_GROUP_SET ? (unsigned)e->count : sh->recording.intent.use;
 	if (effect_is_hidden(e))
 		return;
 	replicated_reserve_span(sh, e->partition); /* a commit must not allocate */

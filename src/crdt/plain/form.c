@@ -26,7 +26,8 @@ enum { KEYS_PER_POLL = 8192 };
 
 static void set_plain(struct replica *r, bool is_plain)
 {
-	const unsigned others = replicated_membership(r->sh) & ~(MEMBERSHIP_PLAIN | MEMBERSHIP_SHED);
+	const unsigned others =
+		replicated_membership(r->sh) & ~(MEMBERSHIP_PLAIN | MEMBERSHIP_SHED);
 	replica_mut_membership(r, others | is_plain * MEMBERSHIP_PLAIN);
 	r->shedding = (struct shedding){ .partition = r->first };
 }

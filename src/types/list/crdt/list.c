@@ -796,7 +796,8 @@ static bool outlives_removal(const struct effect *e)
 static void name_event(struct object *o, const struct effect *e, unsigned hint)
 {
 	const struct entry *data = object_data(o);
-	const uint64_t length = data != NULL && entry_type(data) == TYPE_LIST ? list_count(data) : 0;
+	const uint64_t length =
+		data != NULL && entry_type(data) == TYPE_LIST ? list_count(data) : 0;
 	const bool inserts = e->kind == EFFECT_LIST_INSERT;
 	enum list_op kind = inserts ? OP_LINSERT : OP_LREM;
 	(void)hint;

@@ -13,7 +13,7 @@ bool apply_set(struct shard *sh, const struct effect *e, const struct key *k, st
 	switch (e->kind) {
 	case EFFECT_SET_ADD:
 		/* With dots, adding a present member would change it. */
-		fits = !(replicated_membership(sh) != 0 && old != NULL && set_holds(old, &m)) &&
+		fits = !(replicated_keeps_metadata(sh) && old != NULL && set_holds(old, &m)) &&
 		       mut_set_add(&ed, &m);
 		break;
 	case EFFECT_SET_REFRESH:

@@ -377,8 +377,6 @@ static void dump(struct object *o, struct buf *out)
 	dump_sections(o, true, out);
 }
 
-/* Adds a piece of the table in the cursor's `minor`, or after the tables the marks. Returns true
- * after those. */
 /* In a plain partition the group itself has what records have elsewhere. */
 static bool digest_plain_group(const struct object *o, const struct stream_group *g,
 			       struct digest *d)
@@ -387,18 +385,22 @@ static bool digest_plain_group(const struct object *o, const struct stream_group
 	for (const uint64_t limit = d->work + DIGEST_PIECE; d->cursor.at < g->pending.count;) {
 		if (d->work >= limit)
 			return false;
-		const struct stream_item *item = otree_item(
-			&stream_item_type, otree_at(&g->pending, &stream_item_type, d->cursor.at++));
+		const struct stream_item *item =
+			otree_item(&stream_item_type,
+				   otree_at(&g->pending, &stream_item_type, d->cursor.at++));
 		const struct stream_pending *p = item->ptr;
 		const uint64_t id = digest_mix(digest_mix(group, item->id.ms), item->id.seq);
 		digest_add(d, o,
 			   digest_bytes(d, digest_mix(id, p->count),
-					(struct slice){ p->consumer->name, p->consumer->name_len }));
+					(struct slice){ p->consumer->name,
+							p->consumer->name_len }));
 	}
 	digest_add(d, o, digest_mix(digest_mix(group, g->last.ms), g->last.seq));
 	return true;
 }
 
+/* Adds a piece of the table in the cursor's `minor`, or after the tables the marks. Returns true
+ * after those. */
 static bool digest_group(struct replicated_stream *s, const struct stream_group *g,
 			 struct digest *d)
 {
@@ -784,8 +786,9 @@ static void restate(struct object *o)
 	for (uint64_t rank = 0; (g = stream_groups_at(&s, rank)) != NULL; rank++) {
 		buf_clear(name);
 		buf_append(name, g->name, g->name_len);
-		(void)mut_group_set(&s.data, (struct stream_name){ slice_of_buf(name).ptr, g->name_len }, g->last,
-				    g->entries_read);
+		(void)mut_group_set(&s.data,
+				    (struct stream_name){ slice_of_buf(name).ptr, g->name_len },
+				    g->last, g->entries_read);
 	}
 }
 

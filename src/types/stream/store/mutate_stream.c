@@ -191,7 +191,7 @@ static struct stream_group *set_group(struct stream_edit *ed, struct stream_name
 		effect.id = last;
 		effect.offset = (uint64_t)entries_read + 1;
 		effect.context = old;
-		if (by_reading && replicated_records_merges(ed->sh))
+		if (by_reading && replicated_is_recording(ed->sh))
 			effect.count = GROUP_SET_BY_READING;
 		mut_emit(ed->sh, &effect);
 	}

@@ -93,15 +93,13 @@ struct target {
 	struct place string, ranges;
 };
 
-/* A write of unknown order wins, so that it is not lost where nobody else has written. But it must
- * not undo the writes of a primary. */
+/* A write of unknown order wins, so that it is not lost where nobody else has written. */
 static void win_bits(const struct target *t, const struct patch *p, uint64_t from, uint64_t to,
 		     bool is_unordered)
 {
 	if (from >= to)
 		return;
-	if (!is_unordered || !t->o->sh->fence.has_primary)
-		patch_write_bits(t->o, &t->string, p, from, to);
+	patch_write_bits(t->o, &t->string, p, from, to);
 	ranges_add(t->o, &t->ranges, range_make(from, to, p->stamp, is_unordered));
 }
 

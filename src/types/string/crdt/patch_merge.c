@@ -175,13 +175,13 @@ static void take_theirs(const struct merge *m)
 				      is_unordered(&m->theirs)));
 }
 
-/* As for a delta, the late write wins unless there are primaries. */
+/* As for a delta, the late write wins. */
 static void guess_by_range(const struct merge *m)
 {
 	bool is_theirs = stamp_of(&m->theirs) > stamp_of(&m->ours);
 	uint64_t stamp = stamp_of(is_theirs ? &m->theirs : &m->ours);
 	clear_ranges(m);
-	if (m->o->sh->fence.has_primary ? m->theirs.floor > m->ours.floor : is_theirs)
+	if (is_theirs)
 		patch_write_bits(m->o, &m->string, &m->their_bits, m->from, m->to);
 	ranges_add(m->o, &m->ranges, range_make(m->from, m->to, stamp, true));
 	conflict_note_late(m->o, CONFLICT_ORDER_LOST, stamp > STAMP_UNKNOWN ? stamp : 0);
@@ -191,8 +191,7 @@ static void guess_by_range(const struct merge *m)
  * unwritten there: a bit of a bitmap, else a byte. */
 static uint8_t guess_byte(const struct merge *m, uint8_t ours, uint8_t theirs)
 {
-	bool is_symmetric = !m->o->sh->fence.has_primary;
-	if (is_symmetric && (m->is_bitmap || ours == 0 || theirs == 0))
+	if (m->is_bitmap || ours == 0 || theirs == 0)
 		return ours | theirs;
 	return m->theirs.floor > m->ours.floor ? theirs : ours;
 }

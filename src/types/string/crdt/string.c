@@ -572,23 +572,27 @@ static struct slice bytes_of(const struct entry *e, char digits[NUM_I64_MAX])
 	return value;
 }
 
-static void name_event(struct object *o, const struct effect *e, unsigned use)
-{
-	char digits[NUM_I64_MAX];
-	change_set_event(o, change_event_of(e));
-	if (use == STRING_HLL && (e->kind == EFFECT_STRING_SET || e->kind == EFFECT_STRING_PATCH))
-		o->event = "pfadd";
-	else if (e->kind == EFFECT_STRING_PATCH && use == STRING_BITMAP)
-		o->event = "setbit";
-	else if (e->kind == EFFECT_STRING_PATCH)
-		o->event = e->offset == bytes_of(object_data(o), digits).len ? "append" : "setrange";
-}
-
 /* Each node encodes the registers of a HyperLogLog in its own way. */
 static bool may_differ(const struct entry *e)
 {
 	char digits[NUM_I64_MAX];
 	return hyperloglog_use_of(bytes_of(e, digits)) == STRING_HLL;
+}
+
+static void name_event(struct object *o, const struct effect *e, unsigned use)
+{
+	char digits[NUM_I64_MAX];
+	change_set_event(o, change_event_of(e));
+	/* Only the first effect of a command has the hint. */
+	if (e->kind == EFFECT_STRING_PATCH || e->kind == EFFECT_STRING_EDIT
+		    ? use == STRING_HLL || (use == STRING_PLAIN && may_differ(object_data(o)))
+		    : use == STRING_HLL && e->kind == EFFECT_STRING_SET)
+		o->event = "pfadd";
+	else if (e->kind == EFFECT_STRING_PATCH && use == STRING_BITMAP)
+		o->event = "setbit";
+	else if (e->kind == EFFECT_STRING_PATCH)
+		o->event =
+			e->offset == bytes_of(object_data(o), digits).len ? "append" : "setrange";
 }
 
 static void restate(struct object *o)
