@@ -882,6 +882,7 @@ EXTRA_DIST += \
 	tests/process/test_packing.py \
 	tests/process/test_peer_input.py \
 	tests/process/test_placement.py \
+	tests/process/test_plain.py \
 	tests/process/test_groups.py \
 	tests/process/test_many_users.py \
 	tests/process/test_pipelined_waits.py \
