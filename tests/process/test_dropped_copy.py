@@ -10,15 +10,10 @@ from support import state_sync
 from support.archives import now_ms, restore, state
 from support.cluster_archives import await_archives, make_archived
 from support.memory import MIB
-from support.state_sync import STRONG_JOBS, TIGHT_STRONG, MeteredRelay, fill_queue
+from support.state_sync import STRONG_JOBS, TIGHT_STRONG, MeteredRelay, assert_export_fails, fill_queue
 from support.strong import serving_primary
 
 EX_DATAERR = 65
-
-
-def assert_export_fails(node, path):
-    result = node.ctl("export", str(path), check=False)
-    assert result.returncode != 0 and "lacks data" in result.stderr and not path.exists(), result
 
 
 def test_a_copy_that_an_earlier_release_dropped_is_awaited_from_all_members(make_mesh, tmp_path):

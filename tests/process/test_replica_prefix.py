@@ -10,6 +10,7 @@ from harness import await_event, seeded
 from power import Disk
 from support.failover import ask, call, connection, primary_of, try_call
 from support.health import condition_details
+from support.state_sync import assert_export_fails
 from support.unsent_writes import confirm, converged, files, read, run, values
 
 
@@ -92,6 +93,7 @@ def crash_in_a_load(make_mesh):
     for words in ("GET", near), ("MGET", near, far), ("EVAL", "return redis.call('GET', ARGV[1])", 0, near), ("DBSIZE",), ("FT.SEARCH", "i", "*"):
         assert read(replica, *words) == "LOADING", words
     await_event("health reports it", lambda: "catching_up" in condition_details(replica), every=0.05)
+    assert try_call(replica, "SAVE") != "OK" and not (replica.directory / "dump.rdb").exists()
     replica.crash()
     primary.crash()
     return replica, primary, (near, far)
@@ -103,6 +105,11 @@ def test_a_replica_finishes_a_load_without_its_primary(make_mesh):
     await_event("it leads", lambda: try_call(replica, "SET", "last", 1) == "OK", every=0.05)
     assert call(replica, "MGET", *keys) == ["1", "1"] and "data_lost" not in condition_details(replica)
     await_event("the file is emptied", lambda: (replica.directory / "bulkhead.redo").stat().st_size == 0, every=0.05)
+
+
+def test_a_replica_in_a_load_is_not_exported(make_mesh, tmp_path):
+    replica, _, _ = crash_in_a_load(make_mesh)
+    assert_export_fails(replica, tmp_path / "dump.rdb")
 
 
 def tear(make_mesh):

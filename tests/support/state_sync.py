@@ -101,3 +101,8 @@ def await_empty_spill_files(node):
 
 def state_syncs(mesh):
     return sum(node.log().count("state sync from") + node.log().count("more has arrived") for node in mesh)
+
+
+def assert_export_fails(node, path):
+    result = node.ctl("export", str(path), check=False)
+    assert result.returncode != 0 and "lacks data" in result.stderr and not path.exists(), result

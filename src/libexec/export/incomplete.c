@@ -15,6 +15,9 @@ void incomplete_check_directory(const char *dir)
 	static struct member_table table;
 	if (!membership_read(dir, &table))
 		return;
+	if (table.data_state != DATA_WHOLE)
+		fatal(EX_DATAERR,
+		      "this node lacks data: it is in the middle of a state sync. " ADVICE);
 	partset_join(&table.dropped, &table.lost);
 	if (!partset_is_empty(&table.dropped))
 		fatal(EX_DATAERR,
