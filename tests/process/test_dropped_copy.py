@@ -11,7 +11,6 @@ from support.archives import now_ms, restore, state
 from support.cluster_archives import await_archives, make_archived
 from support.memory import MIB
 from support.state_sync import STRONG_JOBS, TIGHT_STRONG, MeteredRelay, assert_export_fails, fill_queue
-from support.strong import serving_primary
 
 EX_DATAERR = 65
 
@@ -40,7 +39,7 @@ def test_a_copy_that_an_earlier_release_dropped_is_awaited_from_all_members(make
     node.ctl("export", str(tmp_path / "dump.rdb"))
 
 
-def test_backups_of_a_strong_replica_fail_while_it_has_made_room(make_mesh, make_cluster, tmp_path):
+def test_backups_of_a_strong_replica_are_whole_while_it_receives_a_copy(make_mesh, make_cluster, tmp_path):
     mesh = make_archived(make_mesh, [2, 2, 2], consistency="strong", relayed=True, relay=MeteredRelay, enable_debug_command="yes", **TIGHT_STRONG).start()
     primary = fill_queue(mesh)
     primary.redis.execute_command("DEBUG", "DELTA-BYTES", "1mb")
@@ -51,46 +50,47 @@ def test_backups_of_a_strong_replica_fail_while_it_has_made_room(make_mesh, make
     link.recorded = mesh.relays[replica, primary].recorded = bytearray()
     with primary.connect() as s:
         s.sendall(resp("RPUSH", "jobs", "x" * 5 * MIB))
-        await_event("the replica has dropped the queue and copied a part", lambda: link.mode == "silent")
+        await_event("the replica has received a part of the queue", lambda: link.mode == "silent")
         primary.crash()
     place = replica.settings["archive"]
     await_archives([replica], now_ms())
     assert replica.stop() == 0
-    assert_export_fails(replica, tmp_path / "dump.rdb")
+    replica.ctl("export", str(tmp_path / "dump.rdb"))
 
-    advice = re.search(r"lacks data.*--to-time (\d+)", restore(place, tmp_path / "restored", code=EX_DATAERR))
-    restore(place, tmp_path / "rest", "--accept-data-loss")
     node = make_cluster(shards=2, appendonly="yes")
-    for i, (archive, *options) in enumerate([(place, "--to-time", advice[1]), (other.settings["archive"],)]):
+    for i, archive in enumerate([place, other.settings["archive"]]):
         assert node.stop() == 0
         (node.directory / "wal").rename(tmp_path / f"wal{i}")
-        restore(archive, node.directory, *options)
+        restore(archive, node.directory)
         node.start_again()
         assert node.client().llen("jobs") == STRONG_JOBS
 
 
 @pytest.mark.real_time("cpu")
 def test_backups_fail_during_a_merge_in_place_which_ends_without_the_source(make_mesh, tmp_path):
-    mesh = make_archived(make_mesh, [1, 1], writers="primary", failover_quorum=1, **{**state_sync.TIGHT, "node_memory": "90mb"}).start()
-    serving_primary(mesh).redis.config_set("node-memory", "512mb")
-    primary, (replica,) = state_sync.fill(mesh)
+    mesh = make_archived(make_mesh, [1, 1], writers="any", **{**state_sync.TIGHT, "node_memory": "90mb"}).start()
+    mesh[0].redis.config_set("node-memory", "512mb")
+    writer, (replica,) = state_sync.fill(mesh)
     gossip = replica.pid("gossip")
 
     def stop_in_a_merge():
         merges = replica.log().count("is merged from disk")
         os.kill(gossip, signal.SIGSTOP)
         for _ in range(30):
-            primary.redis.pipeline().ltrim(state_sync.QUEUE, 50, -1).rpush(state_sync.QUEUE, *["z" * 10000] * 50).execute()
+            writer.redis.pipeline().ltrim(state_sync.QUEUE, 50, -1).rpush(state_sync.QUEUE, *["z" * 10000] * 50).execute()
         os.kill(gossip, signal.SIGCONT)
         await_event("the merge begins", lambda: replica.log().count("is merged from disk") > merges, every=0.002)
         os.kill(gossip, signal.SIGSTOP)
         return state_sync.length(replica) is None
     await_event("gossip is stopped before the merge ends", stop_in_a_merge)
-    primary.crash()
+    writer.crash()
     await_archives([replica], now_ms())
     replica.crash()
     assert_export_fails(replica, tmp_path / "dump.rdb")
-    assert "lacks data" in restore(replica.settings["archive"], tmp_path / "restored", code=EX_DATAERR)
+    place = replica.settings["archive"]
+    advice = re.search(r"lacks data.*--to-time (\d+)", restore(place, tmp_path / "restored", code=EX_DATAERR))
+    restore(place, tmp_path / "rest", "--accept-data-loss")
+    restore(place, tmp_path / "earlier", "--to-time", advice[1])
     replica.settings["consistency_wait"] = 1
     replica.start()
     state_sync.await_length([replica], state_sync.JOBS)

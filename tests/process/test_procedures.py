@@ -29,6 +29,7 @@ MAXMEMORY = (DATA_MB << 20) * 10 // 9
 SETTINGS = {"maxmemory": MAXMEMORY, "node_memory": max(MAXMEMORY * 4 // 3, MAXMEMORY + (256 << 20)), "appendonly": "yes",
             "enable_debug_command": "yes", "checkpoint_rate": 0}
 MEMBER = {**SETTINGS, "writers": "primary", "shutdown_timeout": None, "consistency_wait": None}
+WITH_METADATA = {"maxmemory": MAXMEMORY * 5 // 4}  # the manual asks for that room before a change to `writers = any`
 
 
 def await_event(what, condition):
@@ -158,7 +159,7 @@ def make_members(make_mesh):
             copy_wal(data.node, node)
         start(*mesh[:count])
         await_online(mesh[:count])
-        assert 0.85 < mixed_data.used_bytes(mesh[0]) / MAXMEMORY < 0.95
+        assert 0.85 * MAXMEMORY < mixed_data.used_bytes(mesh[0]) < 0.95 * mesh[0].settings["maxmemory"]
         return mesh
     return make
 
@@ -234,7 +235,7 @@ def test_replace_a_strong_primary(make_members, data):
 
 
 def test_change_mode_writers(make_members, data):
-    nodes = make_members(data, 3)
+    nodes = make_members(data, 3, **WITH_METADATA)
     with Queue(nodes, SECONDS) as queue:
         for writers in ("any", "primary"):
             for node in nodes:
@@ -246,7 +247,7 @@ def test_change_mode_writers(make_members, data):
 
 def test_change_mode_causal(make_members, data):
     """Nodes in different modes serve apart from each other, so both may hand out a job."""
-    nodes = make_members(data, 2, writers="any")
+    nodes = make_members(data, 2, writers="any", **WITH_METADATA)
     with Queue(nodes, SECONDS, may_repeat=True) as queue:
         for node in nodes:
             stop(node)

@@ -93,7 +93,6 @@ def crash_in_a_load(make_mesh):
     for words in ("GET", near), ("MGET", near, far), ("EVAL", "return redis.call('GET', ARGV[1])", 0, near), ("DBSIZE",), ("FT.SEARCH", "i", "*"):
         assert read(replica, *words) == "LOADING", words
     await_event("health reports it", lambda: "catching_up" in condition_details(replica), every=0.05)
-    assert try_call(replica, "SAVE") != "OK" and not (replica.directory / "dump.rdb").exists()
     replica.crash()
     primary.crash()
     return replica, primary, (near, far)

@@ -146,12 +146,12 @@ static void read_beside_a_slow_shard(void)
 	sim_heal_and_finish();
 }
 
-static void read_during_a_repair(uint64_t backlog_bytes)
+static void read_during_a_repair(uint64_t backlog_bytes, uint64_t slow_us)
 {
 	start(2, backlog_bytes);
 	sim.bytes_per_s = 1 << 20;
 	fall_behind(100);
-	far_worker(replica)->slow_until_us = sim.now_us + 500 * MS;
+	far_worker(replica)->slow_until_us = sim.now_us + slow_us;
 	for (unsigned i = 0; i < 60; i++) {
 		write_pair();
 		watch(10 * MS);
@@ -166,12 +166,13 @@ static void read_during_a_repair(uint64_t backlog_bytes)
 
 static void read_during_a_replay(void)
 {
-	read_during_a_repair(0);
+	read_during_a_repair(0, 0);
+	read_during_a_repair(0, 500 * MS);
 }
 
 static void read_during_a_copy(void)
 {
-	read_during_a_repair(SMALL_BACKLOG_BYTES);
+	read_during_a_repair(SMALL_BACKLOG_BYTES, 500 * MS);
 }
 
 START_TEST(test_prefix_a_reader_on_a_replica_sees_no_hole)
@@ -325,7 +326,8 @@ static void lose_power_in_a_load(void)
 {
 	for (unsigned ms = 0; ms < 40; ms += 2) {
 		start(2, SMALL_BACKLOG_BYTES);
-		write_pair();
+		disk_fsync(replica);
+		(void)workload_increment(primary, 0);
 		sim_run(10 * MS);
 		network_cut(primary, replica);
 		for (unsigned i = 0; i < 200; i++)
@@ -422,6 +424,42 @@ START_TEST(test_prefix_a_torn_replica_leads_only_with_the_rest_or_by_force)
 }
 END_TEST
 
+/* The other shard has not even dropped its partitions, so each of them looks complete. */
+static void lose_power_with_one_shard_loaded(void)
+{
+	start(2, SMALL_BACKLOG_BYTES);
+	fall_behind(100);
+	far_worker(replica)->resume_us = sim.now_us + 3 * SECOND;
+	ck_assert(sim_run_until(is_half_loaded, 2 * SECOND));
+	sim_run(100 * MS);
+	disk_fsync(replica);
+	disk_power_off(primary, LOSE_NOTHING, 60 * SECOND);
+	disk_power_off(replica, LOSE_NOTHING, 10 * MS);
+}
+
+static void restart_with_the_file(void)
+{
+	lose_power_with_one_shard_loaded();
+	require_successor();
+	sim_finish();
+}
+
+static void restart_without_the_file(void)
+{
+	lose_power_with_one_shard_loaded();
+	file_lose_redo(replica);
+	sim_run(12 * SECOND);
+	sim_require(!has_primary(), SUCCESSORS_HOLE);
+	sim_finish();
+}
+
+START_TEST(test_prefix_a_restart_does_not_hide_half_a_load)
+{
+	restart_with_the_file();
+	restart_without_the_file();
+}
+END_TEST
+
 /* The new node has later writes than the other replica in one partition, and none in another. */
 START_TEST(test_prefix_a_new_replica_writes_no_file_and_delays_no_failover)
 {
@@ -468,21 +506,15 @@ START_TEST(test_prefix_a_part_waits_for_a_shard_that_is_down)
 END_TEST
 
 #ifdef BH_FAULT
-static void lose_power_without_the_flag(void)
-{
-	finish_load_alone(3);
-}
-
 static const struct planted {
 	const char *rule, *complaint;
 	void (*run)(void);
 } planted[] = {
 	{ "held.cut", HOLE, read_during_a_replay },
 	{ "prefix.read", HOLE, read_during_a_copy },
-	{ "prefix.lead", SUCCESSORS_HOLE, wait_for_the_former_primary },
-	{ "prefix.restart", SUCCESSORS_HOLE, lose_power_without_the_flag },
-	{ "prefix.durable", "no successor", lose_power_in_a_load },
-	{ "prefix.ack", "WAIT counted", wait_for_a_loading_replica },
+	{ "prefix.lead", SUCCESSORS_HOLE, restart_without_the_file },
+	{ "prefix.restart", SUCCESSORS_HOLE, restart_with_the_file },
+	{ "prefix.ack", "WAIT counts", wait_for_a_loading_replica },
 };
 static const struct planted *bug;
 
@@ -518,6 +550,7 @@ int main(void)
 		TEST_SLOW(test_prefix_no_node_leads_without_what_a_loading_replica_has),
 		TEST_SLOW(test_prefix_wait_does_not_count_a_loading_replica),
 		TEST_SLOW(test_prefix_a_torn_replica_leads_only_with_the_rest_or_by_force),
+		TEST_SLOW(test_prefix_a_restart_does_not_hide_half_a_load),
 		TEST_SLOW(test_prefix_a_new_replica_writes_no_file_and_delays_no_failover),
 		TEST_SLOW(test_prefix_a_part_waits_for_a_shard_that_is_down),
 #ifdef BH_FAULT

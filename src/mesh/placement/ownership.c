@@ -316,8 +316,7 @@ static void claim(struct mesh *m, unsigned p)
 		if (vector_is_plain(stored_get(&m->link[i]->report.latest[p])))
 			return;
 	}
-	if (m->integrity.state == DATA_WHOLE && channel_has_room(channel, WINDOW_BYTES) &&
-	    !channel->is_polling)
+	if (channel_has_room(channel, WINDOW_BYTES) && !channel->is_polling)
 		channel_put(channel, WORKER_CLAIM, (struct slice){ &field, 1 });
 }
 

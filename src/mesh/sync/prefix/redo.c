@@ -84,7 +84,7 @@ static bool are_wals_durable(struct mesh *m, struct redo *r)
 		are_durable = false;
 	}
 	r->has_hurried |= !are_durable;
-	return are_durable || FAULT_BREAKS("prefix.durable");
+	return are_durable;
 }
 
 static void end_segment(struct redo *r)
