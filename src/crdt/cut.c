@@ -7,6 +7,7 @@
 #include "bulkhead/store/gate.h"
 #include "copy/receiver.h"
 #include "library_set.h"
+#include "merge/drop.h"
 #include "merge/record.h"
 #include "merge/transact.h"
 #include "replica-local.h"
@@ -122,7 +123,7 @@ enum refusal cut_apply(struct replica *r, struct cut_round *round)
 	const enum refusal refusal = replica_transact(r, merge_and_log, round);
 	if (refusal == REFUSAL_NONE)
 		return REFUSAL_NONE;
-	page->gate.recoveries = page->gate.recoveries + 1;
+	drop_require_verification(r);
 	log_without_items(r, round);
 	return refusal;
 }

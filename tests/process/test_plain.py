@@ -8,6 +8,7 @@ import cluster
 from harness import await_event
 from support import type_samples, unsent_writes
 from support.failover import ask, connection, primary_of, try_call
+from support.membership import await_online
 from support.random_writes import Workload
 from support.state_sync import state_syncs
 from support.strong import serving_primary
@@ -241,6 +242,29 @@ def test_a_cluster_changes_to_many_writers_and_back(make_mesh, await_form):
     assert_equal(mesh, primary)
     assert_audit_agrees(mesh)
     assert state_syncs(mesh) == syncs
+
+
+@pytest.mark.parametrize("elements", [1, 600], ids=["state", "pieces"])
+def test_a_node_with_data_of_its_own_joins(make_mesh, await_form, elements):
+    *members, joiner = mesh = make_mesh([2, 1, 3], start=False, enable_debug_command="yes", cluster_merge_data="yes", writers="primary")
+    for node in mesh:
+        node.settings["peers"] = joiner.peer_address if node is joiner else members[0].peer_address
+        node.start(serves_alone=False)
+    await_online(members)
+    primary = serving_primary(members)
+    write_probe(primary)
+    await_form(members)
+    expected = {}
+    for node, prefix in (primary, "ours:"), (serving_primary([joiner]), "theirs:"):
+        write_everything(node, prefix)
+        run(node, ("RPUSH", "{t}" + prefix, *items(elements)))
+        expected.update(snapshot(node))
+    joiner.ctl("cluster", "join", primary.peer_address, check=False)
+    await_online(mesh)
+    await_event("all have the data of both", lambda: all(read(node, "DBSIZE") == sum(db == 0 for db, _ in expected) for node in mesh), every=0.1)
+    await_form(mesh)
+    assert not cluster.differences([expected, assert_equal(mesh, serving_primary(mesh))])
+    assert not any(unsent_writes.files(node) or "malformed" in node.log() for node in mesh)
 
 
 # ---- unsent writes ----
