@@ -352,7 +352,8 @@ static void start(struct mesh *m, unsigned p, unsigned *states)
 	const bool replaces = replace_is_due(m, p) || divergence_has(&m->divergence, p);
 	const bool is_converted = vector_is_plain(stored_get(&m->partition[p].fed)) &&
 				  !vector_is_plain(causal_goal(m, l, p));
-	if (!partset_has(&l->repair.needs_state, p) && !replaces && !is_converted) {
+	if (!partset_has(&l->repair.needs_state, p) && !replaces && !is_converted &&
+	    !terms_forbid_replay(m, l, p)) {
 		partset_add(&l->repair.to_pull, p);
 		r->stage = REPAIR_PULL;
 	} else if (!replaces && unawaited_must_save(m, p)) {

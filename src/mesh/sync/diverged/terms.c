@@ -79,6 +79,16 @@ bool terms_differ(const struct mesh *m, const struct peer_link *l, unsigned p)
 	       has_diverged_from_third(m, l, p);
 }
 
+/* Two datasets that have met share no write. After the first delta of a replay they would, and the
+ * one with the lower term would seem to have diverged. */
+bool terms_forbid_replay(const struct mesh *m, const struct peer_link *l, unsigned p)
+{
+	const struct vector *fed = stored_get(&m->partition[p].fed);
+	const struct vector *theirs = stored_get(&l->report.latest[p]);
+	return terms_apply(m) && vector_term(fed) != vector_term(theirs) &&
+	       vector_is_foreign(theirs, fed) && vector_is_foreign(fed, theirs);
+}
+
 bool terms_hold_delta(const struct mesh *m, const struct delta *delta)
 {
 	const unsigned p = delta->partition;

@@ -13,6 +13,8 @@ bool terms_has_diverged(const struct mesh *m, const struct peer_link *l, unsigne
 /* Returns true if the peer's writes are of another history than this node's or a third node's.
  * Repair does not merge them then. */
 bool terms_differ(const struct mesh *m, const struct peer_link *l, unsigned p);
+/* Returns true if the peer's writes have to come all at once, as a state. */
+bool terms_forbid_replay(const struct mesh *m, const struct peer_link *l, unsigned p);
 
 /* Returns true if a state with that vector must not be merged. */
 bool terms_refuse_state(const struct mesh *m, unsigned p, const struct vector *v);
