@@ -514,7 +514,7 @@ static const struct planted {
 	{ "prefix.read", HOLE, read_during_a_copy },
 	{ "prefix.lead", SUCCESSORS_HOLE, restart_without_the_file },
 	{ "prefix.restart", SUCCESSORS_HOLE, restart_with_the_file },
-	{ "prefix.ack", "WAIT counts", wait_for_a_loading_replica },
+	{ "prefix.ack", "WAIT counted", wait_for_a_loading_replica },
 };
 static const struct planted *bug;
 

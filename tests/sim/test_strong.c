@@ -498,7 +498,7 @@ static void a_deposed_primary_leads_again(void)
 	(void)workload_increment(strong_primary(), 0);
 	faults_heal();
 	sim_run(3 * SECOND);
-	ck_assert_msg(run_command(a, "failover --to 1") == MESH_DONE, "%s", sim.answer);
+	sim_require(run_command(a, "failover --to 1") == MESH_DONE, "%s", sim.answer);
 }
 
 static const struct hazard {
@@ -742,8 +742,14 @@ START_TEST(test_strong_catches_planted_bugs)
 	for (hazard = hazards; hazard < hazards + COUNT_OF(hazards); hazard++) {
 		struct child child = { 0 };
 		child_run(&child, run_hazard_with_bug);
-		ck_assert_msg(strstr(child.text, "not linearizable") != NULL,
-			      "%s is not caught: %s", hazard->rule, child.text);
+		/* A plain partition that has forked refuses all writes, so its node is stuck. */
+		const char *complaint = hazard->run == a_deposed_primary_leads_again
+						? "cannot take over"
+					: hazard->run == the_power_fails_before_a_vote_is_saved
+						? "does not answer"
+						: "not linearizable";
+		ck_assert_msg(strstr(child.text, complaint) != NULL, "%s is not caught: %s",
+			      hazard->rule, child.text);
 	}
 	/* The random runs must be able to fail too. Many seeds find this bug. */
 	struct child child = { 0 };

@@ -237,13 +237,13 @@ static struct node *lose_the_primary_beside_a_busy_node(enum setup setup)
 {
 	start(setup);
 	set_memory(800);
-	EACH_NODE (n)
-		file_limit_size(n, 0);
 	struct node *old = primary_of(0), *lagging = &sim.node[old->index == 0],
 		    *busy = &sim.node[old->index == 2 ? 1 : 2];
 	isolate(lagging);
 	push_jobs(40); /* more than the backlog holds */
 	(void)workload_increment(old, 0);
+	for (unsigned i = 0; i < 100 && !node_has(busy, sim.writes - 1); i++)
+		sim_run(100 * MS);
 	sim_run(100 * MS);
 	ck_assert(node_has(busy, sim.writes - 1) && !node_has(lagging, sim.writes - 1));
 	node_worker(busy, sim.tag[0].partition)->resume_us = sim.now_us + 12 * SECOND;
