@@ -1,6 +1,6 @@
 /* Gives dots to the data of a standalone node, or of a plain partition. A small value is written
- * again as a client would write it. A large one stays where it is, and gets its dots and metadata in
- * pieces.
+ * again as a client would write it. A large one stays where it is, and gets its dots and metadata
+ * in pieces.
  *
  * Invariant: converting a value twice does no harm, so a conversion that was interrupted starts
  * over. Peers never get its deltas, only the result, by state sync.

@@ -61,6 +61,8 @@ src_crdt_libcrdt_a_SOURCES = \
 	src/crdt/partition.c \
 	src/crdt/plain/effects.c \
 	src/crdt/plain/form.c \
+	src/crdt/plain/reform.c \
+	src/crdt/plain/review.c \
 	src/crdt/plain/shed.c \
 	src/crdt/relocate.c \
 	src/crdt/replica.c \

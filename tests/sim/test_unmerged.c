@@ -237,6 +237,8 @@ static struct node *lose_the_primary_beside_a_busy_node(enum setup setup)
 {
 	start(setup);
 	set_memory(800);
+	EACH_NODE (n)
+		file_limit_size(n, 0);
 	struct node *old = primary_of(0), *lagging = &sim.node[old->index == 0],
 		    *busy = &sim.node[old->index == 2 ? 1 : 2];
 	isolate(lagging);

@@ -1,5 +1,5 @@
-/* With one writer, a replica has the very state in which the primary made a write. So it repeats the
- * write's effects, as a recovery does.
+/* With one writer, a replica has the very state in which the primary made a write. So it repeats
+ * the write's effects, as a recovery does.
  *
  * Invariant: an effect from a peer changes only the visible databases of its delta's partition.
  */
@@ -9,6 +9,7 @@
 #include "bulkhead/store/notify.h"
 #include "bulkhead/store/tracking.h"
 #include "cell/change.h"
+#include "collection.h"
 #include "merge/events.h"
 #include "object/dirty.h"
 #include "object/key.h"
@@ -111,7 +112,8 @@ static bool redo_with_event(struct replica *r, const struct effect *e, unsigned 
 		return false;
 	if (e->kind == EFFECT_KEY_MOVE)
 		announce_move(r, e, &k);
-	if (o.type == TYPE_HASH)
+	const struct collection_type *elements = object_methods(&o)->collection;
+	if (elements != NULL && elements->has_subkey_events)
 		o.event_field = (struct slice){ e->member, e->member_len };
 	event_raise_overwritten(&o, old_type);
 	event_raise(last, &o, mark);

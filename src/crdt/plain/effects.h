@@ -15,7 +15,8 @@ enum refusal effects_apply(struct replica *r, unsigned partition, const struct s
 
 /* Appends a key's name as a byte string, and the effects that create its value, if it has one. */
 void effects_dump_key(struct replica *r, unsigned db, const struct key *k, struct buf *out);
-/* Applies such effects to an absent key, without telling peers. Returns false if they are malformed. */
+/* Applies such effects to an absent key, without telling peers. Returns false if they are
+ * malformed. */
 bool effects_load_key(struct replica *r, unsigned db, const struct key *k, struct wire effects);
 
 #endif

@@ -12,6 +12,8 @@ enum refusal form_follow(struct replica *r, unsigned partition);
 /* Returns true if a client's write to the partition is recorded as effects. In the open
  * transaction. */
 bool form_prepare_write(struct replica *r, unsigned partition);
+/* In the open transaction. */
+void form_set_plain(struct replica *r, bool is_plain);
 /* Must precede whatever stores mergeable data, in the open transaction. */
 void form_keep_metadata(struct replica *r);
 /* Sets or clears MEMBERSHIP_PLAIN, as the partitions require. Between transactions. */
