@@ -25,7 +25,7 @@ void live_cuts_take(const struct worker_channel *channels, unsigned shards, uint
 	const struct wal_peers peers = { .shards = shards,
 					 .of = words_of,
 					 .arg = (void *)channels };
-	uint64_t has_key[BH_SHARDS_MAX];
+	uint64_t has_key[BH_SHARDS_MAX] = { 0 };
 	for (unsigned i = 0; i < shards && abandoned != 0; i++)
 		has_key[i] = abandoned >> i & 1
 				     ? UINT64_MAX
