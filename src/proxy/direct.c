@@ -303,8 +303,7 @@ static bool read_directly(struct client *c, const struct command *cmd, uint32_t 
 	const bool needs_majority = mode.replies_need_majority;
 	r->needs_sync = mode.holds_replies && !needs_majority;
 	const uint64_t leadership = needs_majority ? gossippage_leadership(proxy.gossip) : 0;
-	bool is_answered = build_reply(r, c->db, kind, &a) &&
-			   torn_is_unchanged() &&
+	bool is_answered = build_reply(r, c->db, kind, &a) && torn_is_unchanged() &&
 			   (!needs_majority || strong_confirms_read(c, r->shards, leadership));
 	if (a.out->len > ANSWER_SHORT_BYTES) {
 		long_replies.bytes += a.out->len;

@@ -251,8 +251,8 @@ void member_file_publish(const struct node *node)
 
 	node->clock_page->expects_primary = has_primary(&node->settings);
 	node->clock_page->is_changing_rule = members.table.rule_change.refuses_writes;
-	node->clock_page->lacks_partitions = !partset_is_empty(&members.table.dropped) ||
-					     members.table.data_state != DATA_WHOLE;
+	node->clock_page->lacks_partitions =
+		!partset_is_empty(&members.table.dropped) || members.table.data_state != DATA_WHOLE;
 	publish_repairs(node);
 	note_successions();
 	if (members.table.is_read_only != (*since_ms != 0))
