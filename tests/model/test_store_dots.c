@@ -25,6 +25,7 @@ enum { SEEDS = 10 };
 enum { SEEDS = 60 };
 #endif
 enum { NODE = 7, DBS_USED = 2, FILL_ELEMENTS = 30 };
+enum { MERGEABLE = MEMBERSHIP_ALL & ~(MEMBERSHIP_PLAIN | MEMBERSHIP_SHED) };
 #define NOW_MS 1700000000000ull
 
 static struct {
@@ -261,7 +262,7 @@ static void join_cluster(void)
 	harness_verify(&m.h);
 	tx_begin(sh);
 	visit_visible(restamp);
-	mut_membership(sh, MEMBERSHIP_ALL, NODE);
+	mut_membership(sh, MERGEABLE, NODE);
 	tx_commit(sh);
 }
 
@@ -359,7 +360,7 @@ static void check_recovery(bool uses_checkpoint)
 		cut = load_checkpoint(&other.sh, BH_PARTITIONS / 2, BH_PARTITIONS - 1);
 	}
 	replay(&other.sh, cut);
-	ck_assert_uint_eq(replicated_membership(&other.sh), MEMBERSHIP_ALL);
+	ck_assert_uint_eq(replicated_membership(&other.sh), MERGEABLE);
 	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
 		for (unsigned db = 0; db < ALL_DBS; db = next_member_db(db)) {
 			if (visit_keys(&m.h.sh, db, p, sum_key) !=

@@ -19,7 +19,9 @@
 
 #include "bulkhead/base/spill.h"
 #include "bulkhead/crdt/copy.h"
+#include "membership/reach.h"
 #include "membership/unawaited.h"
+#include "state/lookup.h"
 #include "sync/diverged/divergence.h"
 #include "sync/inbox.h"
 #include "sync/prefix/intake.h"
@@ -133,9 +135,17 @@ static bool is_for_file(const struct mesh *m, const struct peer_link *l, unsigne
 				   stored_includes(&l->report.latest[p], &m->partition[p].fed));
 }
 
+/* A merge would put this partition ahead of the others. So a replica waits until its primary has
+ * taken the writes that are in the way, such as its claims. */
+static bool awaits_primary(const struct mesh *m, unsigned p)
+{
+	const struct peer_link *l = link_of_node(m, m->members.table.primary[p].node_id);
+	return prefix_holds(m) && reach_hears(m, l) && partset_has(&l->primary.stance.writing, p);
+}
+
 bool copy_may_begin(struct mesh *m, const struct peer_link *l, unsigned p)
 {
-	return !is_for_file(m, l, p) || intake_prepare_copy(m);
+	return is_for_file(m, l, p) ? intake_prepare_copy(m) : !awaits_primary(m, p);
 }
 
 void copy_begin(struct mesh *m, unsigned p)
