@@ -234,13 +234,17 @@ def test_replace_a_strong_primary(make_members, data):
     check([new], data)
 
 
+def await_writers(nodes, writers):
+    await_event("the mode has changed", lambda: all(node.redis.info("replication")["writers"] == writers for node in nodes))
+
+
 def test_change_mode_writers(make_members, data):
     nodes = make_members(data, 3, **WITH_METADATA)
     with Queue(nodes, SECONDS) as queue:
         for writers in ("any", "primary"):
             for node in nodes:
                 node.redis.config_set("writers", writers)
-            await_event("the mode has changed", lambda: all(node.redis.info("replication")["writers"] == writers for node in nodes))
+            await_writers(nodes, writers)
             queue.await_progress()
     check([primary_of(nodes)], data)
 
@@ -248,6 +252,8 @@ def test_change_mode_writers(make_members, data):
 def test_change_mode_causal(make_members, data):
     """Nodes in different modes serve apart from each other, so both may hand out a job."""
     nodes = make_members(data, 2, writers="any", **WITH_METADATA)
+    await_event("a primary has begun to convert the data", lambda: any("is the primary" in node.log() for node in nodes))
+    await_writers(nodes, "any")
     with Queue(nodes, SECONDS, may_repeat=True) as queue:
         for node in nodes:
             stop(node)
