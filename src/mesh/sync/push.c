@@ -23,6 +23,7 @@
 #include "bulkhead/base/scratch.h"
 #include "bulkhead/store/channels.h"
 #include "bulkhead/store/tx.h"
+#include "sync/diverged/terms.h"
 #include "sync/prefix/live_cuts.h"
 #include "transport/channel.h"
 #include "transport/flow.h"
@@ -156,14 +157,15 @@ static const struct backlog_record *peek(struct reader *r)
 }
 
 /* Returns true if the peer has pulled the delta's partition and lacks it. */
-static bool is_pulled(const struct mesh *m, const struct link_push *push, struct slice bytes,
+static bool is_pulled(const struct mesh *m, const struct peer_link *l, struct slice bytes,
 		      struct delta *ret)
 {
+	const struct link_push *push = &l->push;
 	struct wire head = wire_of(bytes);
 	unsigned p = wire_u8(&head);
 	if (!partset_has(&push->replaying, p) ||
 	    vector_covers(stored_get(&push->theirs[p]), wire_u64(&head)) ||
-	    !delta_decode(bytes, ret))
+	    terms_withhold(m, l, p) || !delta_decode(bytes, ret))
 		return false;
 	/* The backlog outlives a dropped copy, whose writes may have been given up for lost. */
 	return m->ownership.factor == 0 ||
@@ -171,10 +173,11 @@ static bool is_pulled(const struct mesh *m, const struct link_push *push, struct
 }
 
 /* Returns true if the peer has pulled the delta, and notes that it gets it. */
-static bool replay_takes(const struct mesh *m, struct link_push *push, const struct reader *r)
+static bool replay_takes(const struct mesh *m, struct peer_link *l, const struct reader *r)
 {
+	struct link_push *push = &l->push;
 	struct delta delta;
-	if (!is_pulled(m, push, r->head.payload, &delta))
+	if (!is_pulled(m, l, r->head.payload, &delta))
 		return false;
 	const unsigned p = delta.partition;
 	const struct vector *theirs = stored_get(&push->theirs[p]);
@@ -241,7 +244,7 @@ static bool will_send(const struct batch *b, const struct cursor *c,
 	if (record->kind == BACKLOG_OWN && c->position >= c->live &&
 	    partset_has(&b->link->ownership.wants, record->payload.ptr[0]))
 		return delta_decode(record->payload, ret);
-	return is_pulled(b->m, push, record->payload, ret) &&
+	return is_pulled(b->m, b->link, record->payload, ret) &&
 	       vector_includes(stored_get(&push->theirs[ret->partition]), &ret->context);
 }
 
@@ -320,8 +323,7 @@ static void take(struct batch *b, struct reader *r)
 	struct cursor *c = r->cursor;
 	const struct backlog_record *record = &r->head;
 	bool is_live = c->position >= c->live;
-	bool sends =
-		c->replay_end != 0 && is_delta(record) && replay_takes(b->m, &b->link->push, r);
+	bool sends = c->replay_end != 0 && is_delta(record) && replay_takes(b->m, b->link, r);
 	if (record->kind == BACKLOG_OWN && is_live) {
 		struct wire head = wire_of(record->payload);
 		sends |= partset_has(&b->link->ownership.wants, wire_u8(&head));

@@ -192,8 +192,7 @@ static uint64_t unacked_max(const struct mesh *m)
 	return min_u64(max_u64(share, UNACKED_BYTES_MIN), UNACKED_BYTES_MAX);
 }
 
-/* Returns BH_PARTITIONS if the peer can be sent nothing from this worker now. A primary of release
- * 0.4.0 asks for the state of a node that has diverged, and would merge it. */
+/* Returns BH_PARTITIONS if the peer can be sent nothing from this worker now. */
 static unsigned choose_partition(const struct mesh *m, const struct peer_link *l,
 				 const struct worker_channel *channel)
 {
@@ -204,7 +203,7 @@ static unsigned choose_partition(const struct mesh *m, const struct peer_link *l
 		unacked += t->copy[p].sent - t->copy[p].acked;
 		if (m->partition[p].channel == channel && t->copy[p].retry_us <= m->now.mono_us &&
 		    (chosen == BH_PARTITIONS || (chosen < t->next_wanted && p >= t->next_wanted)) &&
-		    !terms_has_diverged(m, l, p))
+		    !terms_withhold(m, l, p))
 			chosen = p;
 	}
 	if (unacked >= unacked_max(m) || fifo_len(&t->chunks) >= OUTPUT_BYTES_MAX)

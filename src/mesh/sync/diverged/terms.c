@@ -38,6 +38,13 @@ bool terms_has_diverged(const struct mesh *m, const struct peer_link *l, unsigne
 						     stored_get(&l->report.latest[p]));
 }
 
+bool terms_withhold(const struct mesh *m, const struct peer_link *l, unsigned p)
+{
+	return terms_has_diverged(m, l, p) ||
+	       (terms_apply(m) && vector_has_diverged(stored_get(&m->partition[p].applied),
+						      stored_get(&l->report.latest[p])));
+}
+
 /* Workers that may still write can have more than `fed` shows. */
 static bool may_be_writing(const struct mesh *m, unsigned p)
 {

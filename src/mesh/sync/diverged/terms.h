@@ -10,6 +10,10 @@ bool terms_apply(const struct mesh *m);
  * reverse. */
 bool terms_peer_has_diverged(const struct mesh *m, const struct peer_link *l, unsigned p);
 bool terms_has_diverged(const struct mesh *m, const struct peer_link *l, unsigned p);
+
+/* Returns true while the worker has writes that must not reach the peer, neither in a state nor in
+ * a replay. A primary of release 0.4.0 asks for them, and would merge them. */
+bool terms_withhold(const struct mesh *m, const struct peer_link *l, unsigned p);
 /* Returns true if the peer's writes are of another history than this node's or a third node's.
  * Repair does not merge them then. */
 bool terms_differ(const struct mesh *m, const struct peer_link *l, unsigned p);
