@@ -281,7 +281,8 @@ def test_strong_mode_feeds_only_committed_writes(mesh, replica_of):
     for replica in replicas.values():
         wire = replica.wire()
         await_event("it follows", lambda: wire.any("MGET", "first", "undone", "second") == [b"1", None, b"1"], every=0.05)
-    assert "replacing 1 partitions" in old.log() and syncs(old)[0] == 1
+    assert "replacing 1 partitions" in old.log()
+    assert syncs(old)[0] == 2, "a load empties the partition first, which the replica must not show"
 
 
 def test_messages_are_fed_but_not_keyspace_events(start, replica_of):
