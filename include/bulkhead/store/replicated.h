@@ -201,6 +201,8 @@ struct write_recorder {
 	/* The next effect depends on the present state of the key `e` (NULL: absent), or of its
 	 * element if `member` is not NULL: an increment, a patch, a new TTL or an expiry. */
 	void (*before)(struct shard *sh, const struct entry *e, const void *member, uint64_t len);
+	/* Returns true if peers get the partition's effects, although the shard keeps metadata. */
+	bool (*is_plain)(struct shard *sh, unsigned partition);
 	/* A collection was stored under a key that was absent. */
 	void (*created)(struct shard *sh, unsigned db, const struct key *k);
 	/* A read has changed when or how often the key was used. */

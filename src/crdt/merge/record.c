@@ -170,6 +170,11 @@ static void emit(struct effect_sink *sink, const struct effect *e)
 
 /* ---- hooks ---- */
 
+static bool is_plain(struct shard *sh, unsigned partition)
+{
+	return replica_is_plain(replica_of(sh), partition);
+}
+
 static void before(struct shard *sh, const struct entry *e, const void *member, uint64_t len)
 {
 	struct prior *p = &replica_of(sh)->prior;
@@ -487,6 +492,7 @@ void record_mark(struct replica *r)
 void record_attach(struct replica *r)
 {
 	r->recorder = (struct write_recorder){ .before = before,
+					       .is_plain = is_plain,
 					       .created = created,
 					       .accessed = accessed,
 					       .subscribed = subscribed,

@@ -44,7 +44,7 @@ static struct entry *remove_ttl(struct shard *sh, unsigned db, const struct key 
 static struct entry *persist(struct shard *sh, unsigned db, const struct key *k, struct entry *e,
 			     const void *field, uint64_t len)
 {
-	if (!replicated_records_merges(sh))
+	if (!replicated_records_merges(sh) || sh->recording.recorder->is_plain(sh, k->partition))
 		return e;
 	const struct watcher *savepoint = watch_savepoint(sh);
 	const uint64_t stamp = e->stamp;
