@@ -145,7 +145,7 @@ static void on_parts_message(struct mesh *m, struct peer_link *l, unsigned type,
 		peer_cuts_on_request(m, &l->cut, in);
 		break;
 	case PEER_CUT_VECTORS:
-		peer_cuts_on_answer(l, in);
+		peer_cuts_on_answer(m, l, in);
 		break;
 	default:
 		on_placement_message(m, l, type, in);

@@ -138,7 +138,7 @@ static bool lacks(struct node *n, unsigned tag, unsigned write)
 
 bool primary_keeps_prefixes(void)
 {
-	return primaries.is_checked && !primaries.is_cluster && !sim.is_causal && sim.factor == 0 &&
+	return primaries.is_checked && !sim.is_causal && sim.factor == 0 &&
 	       !primaries.has_damaged_shard;
 }
 

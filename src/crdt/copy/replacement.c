@@ -35,6 +35,9 @@ enum refusal replacement_drop(struct replica *r, unsigned partition, const struc
 		return REFUSAL_NONE;
 	if (is_ahead && !r->config.is_strong && !vector_includes(replaced, ours))
 		return REFUSAL_DIVERGED;
-	replacement_prepare(r, (struct slice){ &field, 1 });
+	if (is_ahead || r->config.is_strong)
+		replacement_prepare(r, (struct slice){ &field, 1 });
+	else
+		source_cancel(r, partition);
 	return replica_transact(r, vacate, &partition);
 }

@@ -441,13 +441,23 @@ static void prepare(struct shard *sh)
 	replica_release(r, 0);
 }
 
-/* Gossip finds the cuts of a primary's backlogs by these records. With a gate, rounds make them. */
+static bool leads_any(const struct replica *r)
+{
+	unsigned fenced = 0;
+	for (unsigned i = 0; i < BH_PARTITIONS / 64 && r->sh->fence.is_in_use; i++)
+		fenced += (unsigned)__builtin_popcountll(r->sh->fence.partitions[i]);
+	return r->sh->fence.has_primary && fenced < r->end - r->first;
+}
+
+/* Gossip finds the cuts of a primary's backlogs by these records. With a gate, rounds make them.
+ * The section of a round has no write of this node. */
 static void section_begun(struct shard *sh, struct log_point point)
 {
 	struct replica *r = replica_of(sh);
-	if (sh->fence.has_primary && !sh->fence.is_in_use && !r->config.has_gate)
-		append(r, BACKLOG_SECTION,
-		       (struct slice){ (const uint8_t *)&point, sizeof(point) });
+	const struct round_words *round = &sh->page->round;
+	if (leads_any(r) && !r->config.has_gate &&
+	    !(shardpage_is_in_round(sh->page) && round->logged == round->staged))
+		append(r, BACKLOG_SECTION, (struct slice){ (const uint8_t *)&point, sizeof(point) });
 }
 
 static void committed(struct shard *sh)

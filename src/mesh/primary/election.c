@@ -32,6 +32,7 @@
 #include "sync/diverged/divergence.h"
 #include "sync/diverged/terms.h"
 #include "sync/prefix/intake.h"
+#include "sync/prefix/integrity.h"
 #include "util/events.h"
 
 enum {
@@ -93,7 +94,7 @@ static bool lacks_only(const struct vector *ours, const struct vector *theirs, u
 /* The writes of a torn peer may lack earlier ones. */
 static bool cannot_send(const struct peer_link *l, unsigned p)
 {
-	return report_shard(l, p)->is_stalled || l->cut.is_torn;
+	return report_shard(l, p)->is_stalled || peer_is_torn(l, p);
 }
 
 static bool is_forced(const struct mesh *m, unsigned p)
@@ -139,10 +140,10 @@ static bool lags_behind(const struct mesh *m, const struct peer_link *l, unsigne
 }
 
 /* An earlier process's forced failover does not count. */
-bool election_is_torn(const struct mesh *m)
+bool election_is_torn(const struct mesh *m, unsigned p)
 {
-	return m->integrity.state == DATA_TORN && partset_is_empty(&m->primary.active) &&
-	       !is_forced(m, 0) && !FAULT_BREAKS("prefix.lead");
+	return m->integrity.state == DATA_TORN && !partset_has(&m->primary.active, p) &&
+	       !is_forced(m, p) && !FAULT_BREAKS("prefix.lead");
 }
 
 /* Nodes in different modes refuse each other, so during a rolling change the restarted ones cannot
@@ -183,10 +184,13 @@ static struct partset find_ready(const struct mesh *m)
 	/* A member with the old placement rule may still be the primary (rule_change.c). */
 	if (m->members.table.rule_change.refuses_writes)
 		return none;
-	if (election_is_torn(m) || election_member_in_other_mode(m) != 0)
+	if (election_member_in_other_mode(m) != 0)
 		return none;
-	if (m->loading.stage != LOAD_IDLE && !is_forced(m, 0))
-		return none;
+	for (unsigned p = 0; p < BH_PARTITIONS && m->integrity.state != DATA_WHOLE; p++) {
+		if (m->integrity.state == DATA_TORN ? election_is_torn(m, p)
+						    : !partset_has(&pr->active, p) && !is_forced(m, p))
+			partset_remove(&ready, p);
+	}
 	/* Replacing a partition empties its shard's backlog, from which a primary sends. */
 	if (divergence_awaits_copy(m) && !FAULT_BREAKS("primary.latest"))
 		ready = partset_common(ready, &pr->active);
@@ -456,14 +460,15 @@ static void activate(struct mesh *m)
 		/* New writes would bypass the handover's fence. */
 		if (partset_has(&pr->handover.partitions, p))
 			continue;
-		if (election_awaited(m, p) == NULL && !awaits_definitions(m, p))
+		if (election_awaited(m, p) == NULL && !awaits_definitions(m, p) && !election_is_torn(m, p))
 			partset_add(&confirmed, p);
 	}
 	/* The clients of a sole primary expect it to write every key. */
 	if (partset_is_empty(&confirmed) ||
 	    (!pr->is_spread && !partset_equals(&confirmed, &waiting)))
 		return;
-	if (!intake_is_idle(m) || election_is_torn(m) || election_member_in_other_mode(m) != 0)
+	if ((pr->is_spread ? intake_has_any(m, &confirmed) : !intake_is_idle(m)) ||
+	    election_member_in_other_mode(m) != 0)
 		return;
 	PARTSET_EACH (p, &confirmed) {
 		if (leader_of(m, p)->instance == m->self.instance ? !may_succeed(m, p)
@@ -475,6 +480,7 @@ static void activate(struct mesh *m)
 	if (partset_is_empty(&confirmed) || (!pr->is_spread && !partset_is_empty(&unmarked)))
 		return;
 	BH_ASSERT(pr->has_quorum && m->consensus == NULL);
+	integrity_note_leading(m);
 	partset_join(&pr->active, &confirmed);
 	partset_join(&pr->writable, &confirmed);
 	pr->unfenced = partset_without(pr->unfenced, &confirmed);

@@ -5,8 +5,8 @@
 
 /* Finds out whether this node is unhealthy, and which partitions it is ready to lead. */
 void election_assess(struct mesh *m);
-/* Returns true if this node must not lead, because its data is at no cut. */
-bool election_is_torn(const struct mesh *m);
+/* Returns true if this node must not lead the partition, because its data is at no cut. */
+bool election_is_torn(const struct mesh *m, unsigned p);
 /* Orders the nodes as primaries of a partition; the highest is preferred. Below 2^48. */
 uint64_t election_priority(const struct mesh *m, unsigned p, unsigned node_id);
 /* Returns true if the peer is heard and ready to lead the partition. */

@@ -82,7 +82,7 @@ static unsigned for_health_failure(const struct mesh *m, unsigned p)
 			  elapsed_us(m, m->created_us) > PEER_DOWN_US;
 	bool lacks_writes = !partset_has(&m->primary.active, p) &&
 			    !election_was_named_within(m, MERGE_US) &&
-			    (unmerged_blocker(m, p) != NULL || election_is_torn(m));
+			    (unmerged_blocker(m, p) != NULL || election_is_torn(m, p));
 	/* A command that cannot be cancelled keeps it from beginning to lead. */
 	bool is_busy = partset_has(&m->primary.busy.partitions, p) &&
 		       !election_was_named_within(m, HANDOVER_US);

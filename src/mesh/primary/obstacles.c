@@ -96,7 +96,7 @@ static void describe_obstacle(const struct mesh *m, char text[MESH_ERROR_SIZE])
 			"or run cluster failover --force to go on without them",
 			stalled->peer->node_id);
 	else if ((!partset_is_empty(&pr->vacant) || p < BH_PARTITIONS || is_awaited_in_vain(m)) &&
-		 election_is_torn(m))
+		 m->integrity.state == DATA_TORN)
 		snprintf(text, MESH_ERROR_SIZE, TORN_ADVICE);
 	else if (!partset_is_empty(&pr->vacant) && m->loading.stage != LOAD_IDLE)
 		snprintf(text, MESH_ERROR_SIZE,

@@ -104,7 +104,7 @@ static bool has_other_history(const struct mesh *m, const struct peer_link *l)
 {
 	bool has = false;
 	PARTSET_EACH (p, &l->report.behind) {
-		if (!prefix_applies(m) || terms_has_diverged(m, l, p))
+		if (!prefix_applies(m) || m->primary.is_spread || terms_has_diverged(m, l, p))
 			return false;
 		has |= terms_peer_has_diverged(m, l, p) &&
 		       vector_is_plain(stored_get(&l->report.latest[p]));

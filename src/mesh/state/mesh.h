@@ -647,20 +647,40 @@ static inline uint64_t all_shards(const struct mesh *m)
 /* Returns true in the mode of state/prefix.h. */
 static inline bool prefix_applies(const struct mesh *m)
 {
-	return has_sole_primary(m) && m->causal == NULL && m->ownership.factor == 0;
+	return m->primary.is_on && m->causal == NULL && m->ownership.factor == 0;
 }
 
-static inline bool prefix_follows(const struct mesh *m)
+static inline struct partset led_partitions(const struct mesh *m)
 {
-	return prefix_applies(m) && partset_is_empty(&m->primary.active) &&
-	       partset_is_empty(&m->primary.writable);
+	struct partset led = m->primary.active;
+	partset_join(&led, &m->primary.writable);
+	return led;
+}
+
+/* Returns true if this node is the partition's replica in that mode. */
+static inline bool prefix_follows(const struct mesh *m, unsigned p)
+{
+	return prefix_applies(m) && !partset_has(&m->primary.active, p) &&
+	       !partset_has(&m->primary.writable, p);
+}
+
+static inline bool prefix_follows_any(const struct mesh *m)
+{
+	const struct partset led = led_partitions(m), all = partset_all();
+	return prefix_applies(m) && !partset_equals(&led, &all);
 }
 
 /* Returns true if the peers' writes wait for their cut. A torn node has nothing to keep whole. */
-static inline bool prefix_holds(const struct mesh *m)
+static inline bool prefix_holds(const struct mesh *m, unsigned p)
 {
-	return m->consensus != NULL ||
-	       (prefix_follows(m) && (m->integrity.state != DATA_TORN || m->integrity.is_mending));
+	return m->consensus != NULL || (prefix_follows(m, p) && (m->integrity.state != DATA_TORN ||
+								 m->integrity.is_mending));
+}
+
+/* Returns true if the peer's data is at no cut, as of its last answer. What it leads always is. */
+static inline bool peer_is_torn(const struct peer_link *l, unsigned p)
+{
+	return l->cut.is_torn && !partset_has(&l->primary.stance.writing, p);
 }
 
 /* Returns true while no round may take held writes, because earlier ones are in the redo file. */

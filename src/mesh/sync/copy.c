@@ -131,7 +131,7 @@ static bool adopt(struct mesh *m, unsigned p, struct slice reference)
 /* Otherwise the two have to be merged, so neither is a prefix of the other. */
 static bool is_for_file(const struct mesh *m, const struct peer_link *l, unsigned p)
 {
-	return prefix_holds(m) && (m->consensus != NULL || divergence_is_source(m, l, p) ||
+	return prefix_holds(m, p) && (m->consensus != NULL || divergence_is_source(m, l, p) ||
 				   stored_includes(&l->report.latest[p], &m->partition[p].fed));
 }
 
@@ -140,7 +140,7 @@ static bool is_for_file(const struct mesh *m, const struct peer_link *l, unsigne
 static bool awaits_primary(const struct mesh *m, unsigned p)
 {
 	const struct peer_link *l = link_of_node(m, m->members.table.primary[p].node_id);
-	return prefix_holds(m) && reach_hears(m, l) && partset_has(&l->primary.stance.writing, p);
+	return prefix_holds(m, p) && reach_hears(m, l) && partset_has(&l->primary.stance.writing, p);
 }
 
 bool copy_may_begin(struct mesh *m, const struct peer_link *l, unsigned p)

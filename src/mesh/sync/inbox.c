@@ -39,7 +39,7 @@ static enum verdict judge(const struct mesh *m, const struct delta *delta)
 {
 	const struct vector *fed = stored_get(&m->partition[delta->partition].fed);
 	if (replace_blocks(m, delta->partition) || spool_blocks(m, delta->partition) ||
-	    divergence_has(&m->divergence, delta->partition) || integrity_blocks(m))
+	    divergence_has(&m->divergence, delta->partition) || integrity_blocks(m, delta->partition))
 		return VERDICT_EARLY;
 	if (vector_conflicts(fed, &delta->span))
 		return VERDICT_OVERLAP;
@@ -69,7 +69,7 @@ static bool feed(struct mesh *m, struct peer_link *l, const struct delta *delta,
 	enum verdict verdict = judge(m, delta);
 	if (verdict == VERDICT_EARLY)
 		return false;
-	if (verdict == VERDICT_USABLE && prefix_holds(m)) {
+	if (verdict == VERDICT_USABLE && prefix_holds(m, delta->partition)) {
 		if (!intake_hold_delta(m, delta, bytes))
 			verdict = VERDICT_KNOWN; /* repair fetches it again */
 	} else if (delta->form == DELTA_PIECE ? verdict == VERDICT_USABLE
@@ -93,7 +93,7 @@ static bool on_delta(struct mesh *m, struct peer_link *l, struct slice bytes)
 		return false;
 	if (!partset_has(&m->ownership.wants, delta.partition) || !takes_writes_from(m, l))
 		return true;
-	if (prefix_follows(m))
+	if (prefix_follows(m, delta.partition))
 		peer_cut_add(&l->cut, delta.partition, &delta.span);
 	struct fifo *held = &l->inbox.held[delta.partition];
 	uint64_t before = fifo_len(held);

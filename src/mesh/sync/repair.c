@@ -89,10 +89,11 @@ void repair_pause(struct mesh *m, unsigned p, enum refusal refusal, const struct
 	/* A copy is far dearer than a delta, so a short lack of memory is waited out. */
 	if (refusal != REFUSAL_MEMORY || r->backoff_us < RETRY_MAX_US)
 		return;
-	const bool has_one_source = prefix_follows(m) || m->consensus != NULL;
 	/* The writes that would free the memory may come after the refused one. */
-	for (unsigned other = 0; other < BH_PARTITIONS && has_one_source && !is_state; other++)
-		repair_skip_backlogs(m, other);
+	for (unsigned other = 0; other < BH_PARTITIONS && !is_state; other++) {
+		if (prefix_follows(m, other) || m->consensus != NULL)
+			repair_skip_backlogs(m, other);
+	}
 }
 
 void repair_retry_now(struct mesh *m, unsigned p)
@@ -203,7 +204,7 @@ void repair_note_filed_copy(struct mesh *m, struct peer_link *l, unsigned p, con
 	stored_set(&m->partition[p].fed, v);
 	partset_remove(&m->divergence.partitions, p);
 	replace_note_copy(m, p);
-	if (prefix_follows(m))
+	if (prefix_follows(m, p))
 		peer_cuts_add_copy(m, l, p, v);
 	partset_add(&m->releasable, p);
 }
@@ -224,7 +225,7 @@ static void feed_state(struct mesh *m, struct peer_link *l, const struct vector 
 {
 	const unsigned p = (uint8_t)state->data[0];
 	struct mesh_partition *part = &m->partition[p];
-	if (prefix_follows(m))
+	if (prefix_follows(m, p))
 		peer_cuts_add_copy(m, l, p, v);
 	if (!causal_defer(m, WORKER_STATE_PUT, slice_of_buf(state)))
 		channel_put_state(part->channel, state);
@@ -263,7 +264,7 @@ bool repair_merge_state(struct mesh *m, struct peer_link *l, struct buf *state)
 	else if (!channel_has_room(part->channel, OUTPUT_BYTES_MAX))
 		return true;
 	/* It was asked for while this node was torn, and is at no cut with the other partitions. */
-	if (prefix_holds(m) && (replaces || vector_includes(&v, stored_get(&part->fed))))
+	if (prefix_holds(m, p) && (replaces || vector_includes(&v, stored_get(&part->fed))))
 		return true;
 	repair_note_state(m, l, p);
 	if (replaces)
@@ -280,7 +281,7 @@ static bool is_responsive(const struct mesh *m, const struct peer_link *l, unsig
 {
 	return elapsed_us(m, l->stream->received_us) < SILENCE_US &&
 	       !report_shard(l, p)->is_stalled &&
-	       (causal_is_source(m, l) || divergence_has(&m->divergence, p)) && !l->cut.is_torn;
+	       (causal_is_source(m, l) || divergence_has(&m->divergence, p)) && !peer_is_torn(l, p);
 }
 
 /* Returns true if the link's target has writes that will not arrive by themselves. */
@@ -320,6 +321,7 @@ static struct peer_link *choose_source(const struct mesh *m, unsigned p)
 	for (unsigned i = 0; i < m->links; i++) {
 		struct peer_link *l = m->link[(m->partition[p].repair.turn + i) % m->links];
 		if (!is_overdue(m, l, p) || !is_responsive(m, l, p) ||
+		    (prefix_follows(m, p) && !peer_cuts_concern(m, l, p)) ||
 		    !link_has_room(l, OUTPUT_BYTES_MAX))
 			continue;
 		if (!partset_has(&l->repair.needs_state, p))
@@ -335,9 +337,9 @@ static void start(struct mesh *m, unsigned p, unsigned *states)
 	const struct worker_channel *channel = m->partition[p].channel;
 	struct repair *r = &m->partition[p].repair;
 	if (r->stage != REPAIR_NONE || m->now.mono_us < r->retry_us || spool_is_merging(m, p) ||
-	    integrity_blocks(m) || !channel_has_room(channel, OUTPUT_BYTES_MAX) ||
+	    integrity_blocks(m, p) || !channel_has_room(channel, OUTPUT_BYTES_MAX) ||
 	    (channel->is_polling && elapsed_us(m, channel->polled_us) > 4 * TICK_US &&
-	     !(prefix_holds(m) && m->round.stage == ROUND_IDLE)))
+	     !(prefix_holds(m, p) && m->round.stage == ROUND_IDLE)))
 		return;
 	if (m->members.table.rule_change.refuses_writes && !members_are_saved(m))
 		return; /* moved keys must not arrive before the workers refuse writes */

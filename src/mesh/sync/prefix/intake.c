@@ -106,8 +106,8 @@ bool intake_hold_delta(struct mesh *m, const struct delta *delta, struct slice b
 /* A message follows the writes that were sent before it. */
 bool intake_hold_message(struct mesh *m, struct slice message)
 {
-	if (!prefix_holds(m) || (!prefix_has_writes(m) && m->round.stage != ROUND_RUNNING &&
-				 m->loading.stage == LOAD_IDLE))
+	if (m->causal != NULL || m->integrity.state == DATA_TORN ||
+	    (!prefix_has_writes(m) && m->round.stage != ROUND_RUNNING && m->loading.stage == LOAD_IDLE))
 		return false;
 	intake_hold(m, WORKER_PUBLISH, message);
 	return true;
@@ -117,6 +117,20 @@ bool intake_is_idle(const struct mesh *m)
 {
 	return m->causal != NULL || (!prefix_has_writes(m) && m->loading.stage == LOAD_IDLE &&
 				     (m->round.stage == ROUND_IDLE || !prefix_applies(m)));
+}
+
+bool intake_has_any(const struct mesh *m, const struct partset *partitions)
+{
+	struct partset own = m->held.partitions;
+	partset_join(&own, &m->intake.in_round);
+	partset_join(&own, &m->redo.segment.goals.used);
+	partset_join(&own, &m->loading.segment.goals.used);
+	own = partset_common(own, partitions);
+	PARTSET_EACH (p, partitions) {
+		if (m->partition[p].repair.is_for_file)
+			return true;
+	}
+	return m->causal == NULL && (!partset_is_empty(&own) || m->loading.stage == LOAD_SCANNING);
 }
 
 bool intake_is_busy(const struct mesh *m)
@@ -221,6 +235,7 @@ bool intake_prepare_copy(struct mesh *m)
 static void review_sources(struct mesh *m)
 {
 	struct intake *in = &m->intake;
+	const bool is_to_lead = !partset_includes(&m->primary.active, &m->primary.named);
 	bool hears_peer = false;
 	const bool is_empty = partset_is_empty(held_partitions(m));
 	if (m->redo.is_open && is_empty ? redo_awaits_copy(m)
@@ -233,12 +248,12 @@ static void review_sources(struct mesh *m)
 	if (in->unnamed_us == 0 || !hears_peer)
 		in->unnamed_us = m->now.mono_us;
 	in->must_drop |=
-		!m->redo.is_open || is_primary(m, 0) || elapsed_us(m, in->unnamed_us) > SILENCE_US;
+		!m->redo.is_open || is_to_lead || elapsed_us(m, in->unnamed_us) > SILENCE_US;
 }
 
 void intake_close_link(struct mesh *m, struct peer_link *l)
 {
-	if (prefix_follows(m))
+	if (prefix_follows_any(m))
 		peer_cuts_reach(m, l);
 	peer_cut_free(&l->cut);
 	m->intake.has_orphans |= !intake_is_idle(m);
@@ -329,8 +344,8 @@ void intake_note_refusal(struct mesh *m, unsigned p)
 /* Later writes are held. If the workers refuse none of the earlier ones, the node is whole. */
 static void mend(struct mesh *m)
 {
-	const struct partset all = partset_all();
-	if (m->round.stage != ROUND_IDLE || partset_is_empty(&m->held.safe.used) ||
+	const struct partset all = integrity_unsound(m);
+	if (m->round.stage != ROUND_IDLE || !partset_includes(&m->held.safe.used, &all) ||
 	    spool_has_writes(m) || !peer_cuts_are_complete(m, &all))
 		return;
 	spool_cancel(m);
@@ -344,13 +359,13 @@ static void review_last_round(struct mesh *m)
 	const bool has_failed = m->round.stage != ROUND_RUNNING && has_any_failed(m);
 	if (has_settled)
 		m->intake.in_round = (struct partset){ 0 };
-	if (has_failed && prefix_follows(m) && m->integrity.state == DATA_WHOLE) {
+	if (has_failed && prefix_follows_any(m) && m->integrity.state == DATA_WHOLE) {
 		events_log(m, true,
 			   "a shard could not apply its part of the primary's writes; clients wait "
 			   "until it has");
 		tear(m);
 	}
-	if (m->round.stage == ROUND_IDLE && has_failed && !prefix_follows(m))
+	if (m->round.stage == ROUND_IDLE && has_failed && integrity_is_recorded(m))
 		start_empty_round(m);
 	else if (has_settled && !has_failed && is_any_staged(m))
 		start_empty_round(m);
@@ -358,10 +373,16 @@ static void review_last_round(struct mesh *m)
 
 /* ---- the steps ---- */
 
-/* Only a follower keeps track of its peers' cuts. */
+/* Only a follower keeps track of its peers' cuts. In cluster mode they have what each peer leads. */
 static void review_role(struct mesh *m)
 {
-	if (m->intake.follows == prefix_follows(m))
+	for (unsigned i = 0; i < m->links; i++) {
+		struct peer_link *l = m->link[i];
+		l->cut.must_ask |= m->primary.is_spread &&
+				   !partset_equals(&l->cut.led, &l->primary.stance.writing);
+		l->cut.led = l->primary.stance.writing;
+	}
+	if (m->intake.follows == prefix_follows_any(m))
 		return;
 	m->intake.follows = !m->intake.follows;
 	peer_cuts_note_repair(m);
@@ -416,7 +437,7 @@ static void step_rounds(struct mesh *m, bool is_tick)
 	peer_cuts_step(m);
 	for (unsigned i = 0; i < m->links && in->follows; i++)
 		peer_cuts_reach(m, m->link[i]);
-	if (in->follows && !prefix_holds(m))
+	if (in->follows && m->integrity.state == DATA_TORN && !m->integrity.is_mending)
 		mend(m);
 	advance(m);
 	if ((is_tick || in->has_orphans) && m->round.stage != ROUND_RUNNING && !m->redo.is_sealed)

@@ -18,6 +18,8 @@ bool intake_prepare_copy(struct mesh *m);
 
 /* Returns true if all writes that were fed have reached the workers. */
 bool intake_is_idle(const struct mesh *m);
+/* Returns true if some of those partitions have writes that are on their way to a worker. */
+bool intake_has_any(const struct mesh *m, const struct partset *partitions);
 /* Returns true while the peers have to wait, though nothing is stuck. */
 bool intake_is_busy(const struct mesh *m);
 

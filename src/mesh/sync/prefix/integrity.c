@@ -14,7 +14,6 @@
 #include "sync/prefix/integrity.h"
 
 #include "bulkhead/mesh/torn.h"
-#include "membership/members.h"
 #include "transport/channel.h"
 #include "util/events.h"
 
@@ -35,15 +34,16 @@ bool integrity_is_recorded(const struct mesh *m)
 	return !m->members.is_stored || m->members.saved_version >= m->integrity.members_version;
 }
 
-bool integrity_blocks(const struct mesh *m)
+bool integrity_blocks(const struct mesh *m, unsigned p)
 {
-	return m->integrity.state == DATA_TORN && !integrity_is_recorded(m);
+	return m->integrity.state == DATA_TORN && prefix_follows(m, p) && !integrity_is_recorded(m);
 }
 
 struct partset integrity_unsound(const struct mesh *m)
 {
+	const struct partset led = led_partitions(m);
 	if (m->integrity.state == DATA_TORN || m->loading.stage == LOAD_SCANNING)
-		return partset_all();
+		return partset_without(partset_all(), &led);
 	return m->loading.segment.goals.used;
 }
 
@@ -79,23 +79,22 @@ static void record_whole(struct mesh *m, struct integrity *own)
 	own->members_version = ++m->members.version;
 }
 
-/* What a primary has is a cut by definition. Strong mode has its gate for partial data, and other
- * modes have no cuts. */
+void integrity_note_leading(struct mesh *m)
+{
+	if (m->integrity.state != DATA_TORN)
+		return;
+	events_log(m, true,
+		   "this node is the primary, and may lack writes that came before others that it has");
+	m->integrity.lost_us = m->now.mono_us;
+	integrity_set(m, DATA_WHOLE);
+}
+
+/* Strong mode has its gate for partial data, and other modes have no cuts. */
 void integrity_step(struct mesh *m)
 {
 	struct integrity *own = &m->integrity;
-	/* Until all members are heard, a node in cluster mode cannot tell if one leads alone. */
-	const bool may_follow = m->primary.is_on && m->primary.is_spread && members_hash(m) == 0 &&
-				partset_is_empty(&m->primary.active);
-	if (own->state == DATA_TORN && !prefix_follows(m) && !may_follow) {
-		if (prefix_applies(m)) {
-			events_log(m, true,
-				   "this node is the primary, and may lack writes that came before "
-				   "others that it has");
-			own->lost_us = m->now.mono_us;
-		}
+	if (own->state == DATA_TORN && !prefix_follows_any(m))
 		integrity_set(m, DATA_WHOLE);
-	}
 	if (own->state == DATA_WHOLE && m->members.table.data_state != DATA_WHOLE)
 		record_whole(m, own);
 }

@@ -326,22 +326,24 @@ static void read_pass(struct mesh *m, struct loading *load)
 /* The file may have the only copy of its writes, so it is kept unless another node has them. */
 static bool is_dispensable(const struct mesh *m)
 {
-	const struct peer_link *l = link_of_node(m, m->members.table.primary[0].node_id);
+	const unsigned p = partset_next(&m->loading.missing, 0);
+	const struct peer_link *l = link_of_node(m, m->members.table.primary[p].node_id);
 	if (m->consensus != NULL && m->consensus->log.committed == 0)
 		return false;
 	if (m->consensus != NULL)
 		return cut_precedes(m->consensus->log.cut,
 				    (struct cut_id){ m->consensus->log.term,
 						     m->consensus->log.committed });
-	return l != NULL && !partset_is_empty(&l->primary.stance.writing) &&
+	return l != NULL && partset_has(&l->primary.stance.writing, p) &&
 	       elapsed_us(m, l->stream->received_us) < SILENCE_US;
 }
 
 static bool is_forced(const struct mesh *m)
 {
+	const unsigned p = partset_next(&m->loading.missing, 0);
 	return m->consensus != NULL
 		       ? m->consensus->log.accepts_torn
-		       : is_primary(m, 0) && m->members.table.primary[0].reason == REASON_FORCED;
+		       : is_primary(m, p) && m->members.table.primary[p].reason == REASON_FORCED;
 }
 
 static void end_pass(struct mesh *m, struct loading *load)

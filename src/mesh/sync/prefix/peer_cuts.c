@@ -4,6 +4,9 @@
  * added. Repair works per partition. So after a replay, a copy or a gap in the stream, the receiver
  * asks the sender for its vectors.
  *
+ * In cluster mode each primary has a history of its own. A peer's cut then has the partitions that it
+ * leads, and those without a primary that this node hears. So no primary's writes wait for another's.
+ *
  * Invariant: `held.safe` is a union of cuts, which is a cut, and `fed` includes it.
  */
 #include "sync/prefix/peer_cuts.h"
@@ -51,37 +54,55 @@ void peer_cut_free(struct peer_cut *cut)
 
 /* ---- receiving ---- */
 
+bool peer_cuts_concern(const struct mesh *m, const struct peer_link *l, unsigned p)
+{
+	if (!prefix_applies(m) || !m->primary.is_spread || partset_has(&l->primary.stance.writing, p))
+		return true;
+	const struct peer_link *primary = link_of_node(m, m->members.table.primary[p].node_id);
+	return prefix_follows(m, p) &&
+	       !(reach_hears(m, primary) && partset_has(&primary->primary.stance.writing, p));
+}
+
 /* Release 0.4.0 answers only with the writes of transactions, so its report is added. */
-void peer_cuts_on_answer(struct peer_link *l, struct wire *in)
+void peer_cuts_on_answer(const struct mesh *m, struct peer_link *l, struct wire *in)
 {
 	struct peer_cut *cut = &l->cut;
 	if (!wire_require(in, cut->is_asking))
 		return;
 	cut->is_asking = false;
 	cut->is_torn = wire_u8(in) != 0;
-	for (unsigned p = 0; p < BH_PARTITIONS; p++)
-		join(cut, p, stored_get(&l->report.latest[p]));
 	while (in->left > 0) {
 		struct vector v;
 		const unsigned p = wire_u8(in);
-		if (wire_vector(in, &v))
-			join(cut, p, &v);
-		else
+		if (!wire_vector(in, &v))
 			return;
+		join(cut, p, &v);
 	}
+	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
+		join(cut, p, stored_get(&l->report.latest[p]));
+		if (peer_is_torn(l, p) || !peer_cuts_concern(m, l, p))
+			stored_free(&cut->of[p]);
+	}
+}
+
+static bool is_useless(const struct peer_link *l)
+{
+	return l->cut.is_torn && partset_is_empty(&l->primary.stance.writing);
 }
 
 void peer_cuts_reach(struct mesh *m, struct peer_link *l)
 {
 	struct peer_cut *cut = &l->cut;
-	if (partset_is_empty(&cut->open) || cut->must_ask || cut->is_asking || cut->is_torn)
+	if (partset_is_empty(&cut->open) || cut->must_ask || cut->is_asking || is_useless(l))
 		return;
 	PARTSET_EACH (p, &cut->open) {
 		if (!stored_includes(&m->partition[p].fed, &cut->of[p]))
 			return;
 	}
-	PARTSET_EACH (p, &cut->open)
-		vectors_join(&m->held.safe, p, stored_get(&cut->of[p]));
+	PARTSET_EACH (p, &cut->open) {
+		if (stored_get(&cut->of[p])->count > 0 || peer_cuts_concern(m, l, p))
+			vectors_join(&m->held.safe, p, stored_get(&cut->of[p]));
+	}
 	cut->open = (struct partset){ 0 };
 	m->held.has_news |= m->held.bytes > 0;
 }
@@ -96,7 +117,7 @@ void peer_cuts_forget(struct mesh *m)
 /* This node waits for a stalled shard only while another one leads. */
 static bool can_send_rest(const struct mesh *m, const struct peer_link *l)
 {
-	if (l->cut.is_torn || !reach_hears(m, l) ||
+	if (is_useless(l) || !reach_hears(m, l) ||
 	    elapsed_us(m, l->stream->received_us) > SILENCE_US)
 		return false;
 	PARTSET_EACH (p, &l->cut.open) {
@@ -163,7 +184,7 @@ static void ask(struct mesh *m, struct peer_link *l)
 	struct peer_cut *cut = &l->cut;
 	const bool is_lost = m->integrity.state == DATA_TORN || m->intake.unnamed_us != 0;
 	const bool is_due = (cut->is_torn || is_lost) && elapsed_us(m, cut->asked_us) > REFRESH_US;
-	if (cut->is_asking || !(is_due || (cut->must_ask && prefix_follows(m))))
+	if (cut->is_asking || !(is_due || (cut->must_ask && prefix_follows_any(m))))
 		return;
 	if (elapsed_us(m, cut->asked_us) < ASK_US) {
 		wake_in(m, ASK_US - elapsed_us(m, cut->asked_us));
@@ -200,7 +221,7 @@ static bool knows_own_cut(struct mesh *m, const struct peer_cut *cut)
 {
 	if (!prefix_applies(m))
 		return true;
-	if (!partset_is_empty(&m->intake.in_round))
+	if (!partset_is_empty(&m->intake.in_round) && m->integrity.state == DATA_WHOLE)
 		return false;
 	for (unsigned i = 0; i < m->self.shards; i++) {
 		if (!has_scanned(&m->channel[i], m->live_cuts.latest[i], cut->awaited[i])) {
@@ -214,16 +235,21 @@ static bool knows_own_cut(struct mesh *m, const struct peer_cut *cut)
 static void answer(struct mesh *m, struct peer_link *l)
 {
 	const bool is_whole = m->integrity.state == DATA_WHOLE;
-	if (!l->cut.owes_answer || (is_whole && !knows_own_cut(m, &l->cut)))
+	if (!l->cut.owes_answer)
+		return;
+	const struct partset led = led_partitions(m);
+	if ((is_whole || !partset_is_empty(&led)) && !knows_own_cut(m, &l->cut))
 		return;
 	struct buf *out = link_out(l);
 	const size_t begin = peer_begin(out, PEER_CUT_VECTORS);
 	wire_put_u8(out, is_whole ? 0 : FLAG_IS_TORN);
-	for (unsigned p = 0; p < BH_PARTITIONS && is_whole; p++) {
+	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
 		const struct mesh_partition *part = &m->partition[p];
+		const bool is_held = prefix_has_writes(m) && !partset_has(&led, p);
+		if (!is_whole && !partset_has(&led, p))
+			continue;
 		wire_put_u8(out, p);
-		wire_put_vector(out,
-				stored_get(prefix_has_writes(m) ? &part->applied : &part->fed));
+		wire_put_vector(out, stored_get(is_held ? &part->applied : &part->fed));
 	}
 	wire_end_section(out, begin);
 	l->cut.owes_answer = false;

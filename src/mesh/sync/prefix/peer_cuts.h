@@ -9,9 +9,11 @@ void peer_cuts_add_copy(struct mesh *m, struct peer_link *l, unsigned p, const s
 /* Writes have arrived out of the order of cuts. */
 void peer_cuts_note_repair(struct mesh *m);
 void peer_cut_free(struct peer_cut *cut);
+/* Returns false if the partition belongs to the cut of another node, which is its only source. */
+bool peer_cuts_concern(const struct mesh *m, const struct peer_link *l, unsigned p);
 /* Handle PEER_CUT_GET and PEER_CUT_VECTORS. */
 void peer_cuts_on_request(const struct mesh *m, struct peer_cut *cut, struct wire *in);
-void peer_cuts_on_answer(struct peer_link *l, struct wire *in);
+void peer_cuts_on_answer(const struct mesh *m, struct peer_link *l, struct wire *in);
 /* Adds the peer's cut to `held.safe` if all of it has arrived. */
 void peer_cuts_reach(struct mesh *m, struct peer_link *l);
 /* Empties `held.safe`, since writes of those cuts are gone. */

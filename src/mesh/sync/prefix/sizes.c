@@ -3,14 +3,13 @@
 #include "sync/prefix/sizes.h"
 
 #include "bulkhead/ipc/clockpage.h"
-#include "state/lookup.h"
 
 enum { STEPS = 64 }; /* a change of 1/n is worth a message */
 
 void sizes_send(const struct mesh *m, struct peer_link *l)
 {
 	uint64_t bytes = 0;
-	if (m->members.table.protocol < PEER_VERSION_5 || !has_sole_primary(m))
+	if (m->members.table.protocol < PEER_VERSION_5 || !(prefix_applies(m) || m->consensus != NULL))
 		return;
 	for (unsigned i = 0; i < m->self.shards; i++)
 		bytes += load_acquire(&m->channel[i].page->usage.data_bytes);
@@ -23,8 +22,11 @@ void sizes_send(const struct mesh *m, struct peer_link *l)
 
 const struct peer_link *sizes_find_excess(const struct mesh *m)
 {
-	const struct peer_link *l = link_of_node(m, m->members.table.primary[0].node_id);
-	const bool is_too_large = l != NULL && m->node_memory != 0 &&
-				  l->sizes.theirs > m->node_memory / 100 * NODE_TIGHT_PERCENT;
-	return is_too_large ? l : NULL;
+	for (unsigned i = 0; i < m->links && m->node_memory != 0; i++) {
+		const struct peer_link *l = m->link[i];
+		if (!partset_is_empty(&l->primary.stance.writing) &&
+		    l->sizes.theirs > m->node_memory / 100 * NODE_TIGHT_PERCENT)
+			return l;
+	}
+	return NULL;
 }
