@@ -682,6 +682,7 @@ static void change_the_mode(void)
 		ck_assert_int_eq(node_status(c)->primary.dissent[0] != '\0', n != a);
 		set_writers(n, MESH_WRITERS_ANY);
 	}
+	sim_run(3 * SECOND); /* the replicas load the converted partitions */
 	EACH_NODE (n) {
 		ck_assert(!node_status(a)->primary.has_primary && primary_accepts(c, 0));
 		set_writers(n, n != a ? MESH_WRITERS_PRIMARY : MESH_WRITERS_AUTO);

@@ -155,8 +155,6 @@ class History(Application):
             source = f"{node} at {time:.6f}"
             shown = {write.token for write in self._resolve(shown if is_instant else shown & final, source) if write.host != node.host}
             views.append(View("prefix-read", source, shown, self.strings, found))
-        if self.mode.redirects:
-            views = [view._replace(check="prefix-cluster") if view.check in ("prefix-read", "prefix-failover") else view for view in views]
         for view in (view for view in views if view.check not in report.violations):
             absent = {write for write in map(self.writes.get, self.writes.keys() - view.found) if write.key in view.keys}
             if hole := order.find_hole(self._resolve(view.shown, view.source), absent):
