@@ -965,6 +965,7 @@ EXTRA_DIST += \
 	tests/support/processes.py \
 	tests/support/programs.py \
 	tests/support/random_writes.py \
+	tests/support/releases.py \
 	tests/support/remedies.py \
 	tests/support/replies.py \
 	tests/support/reshard_steps.py \

@@ -81,8 +81,7 @@ static void put_poll(const struct mesh *m, struct worker_channel *channel)
 	struct buf *out = &channel->stream->out.buf;
 	const size_t begin = worker_message_begin(out, WORKER_POLL);
 	wire_put_u64(out, push_oldest_unsent(m, channel));
-	wire_put_u8(out, inbox_expects_stubs(m) * POLL_EXPECTS_STUBS | POLL_TAKES_REFERENCES |
-				 m->primary.is_on * POLL_HAS_ONE_WRITER);
+	wire_put_u8(out, inbox_expects_stubs(m) * POLL_EXPECTS_STUBS);
 	wire_end_section(out, begin);
 }
 

@@ -10,11 +10,13 @@ from support import type_samples, unsent_writes
 from support.failover import ask, connection, primary_of, try_call
 from support.membership import await_online
 from support.random_writes import Workload
+from support.releases import make_released, upgrade_member
 from support.state_sync import state_syncs
 from support.strong import serving_primary
 from support.traffic import items, read
 from support.unsent_writes import FAR, Failover, confirm, run
 
+MODES = {"primary": {"writers": "primary", "failover_quorum": 1}, "strong": {"consistency": "strong"}}
 DATABASES = (0, 3)
 # Every kind of effect. All keys get a prefix instead of the @.
 WRITES = f"""
@@ -66,9 +68,9 @@ def await_form(make_cluster):
     return wait
 
 
-def start(make_mesh, await_form, **options):
+def start(make_mesh, await_form, mode="primary", **options):
     """Returns the mesh, the primary and a replica."""
-    mesh = make_mesh([2, 3], writers="primary", failover_quorum=1, enable_debug_command="yes", cluster_audit_interval=0, **options)
+    mesh = make_mesh([2, 1, 3] if mode == "strong" else [2, 3], enable_debug_command="yes", cluster_audit_interval=0, **MODES[mode], **options)
     primary = serving_primary(mesh)
     write_probe(primary)
     await_form(mesh)
@@ -78,6 +80,7 @@ def start(make_mesh, await_form, **options):
 def snapshot(node):
     found = {}
     with connection(node.port) as link:
+        ask(link, "READONLY")  # for strong mode
         for db in DATABASES:
             ask(link, "SELECT", db)
             for key in (key for key in ask(link, "KEYS", "*") if not key.startswith("brief:")):
@@ -110,8 +113,9 @@ def assert_audit_agrees(mesh):
 
 # ---- effects ----
 
-def test_every_effect_reaches_a_replica(make_mesh, await_form):
-    mesh, primary, replica = start(make_mesh, await_form)
+@pytest.mark.parametrize("mode", MODES)
+def test_every_effect_reaches_a_replica(make_mesh, await_form, mode):
+    mesh, primary, replica = start(make_mesh, await_form, mode)
     syncs = state_syncs(mesh)
     write_everything(primary, "flushed:")
     run(primary, ("SELECT", 3), ("FLUSHDB",))
@@ -265,6 +269,29 @@ def test_a_node_with_data_of_its_own_joins(make_mesh, await_form, elements):
     await_form(mesh)
     assert not cluster.differences([expected, assert_equal(mesh, serving_primary(mesh))])
     assert not any(unsent_writes.files(node) or "malformed" in node.log() for node in mesh)
+
+
+@pytest.mark.parametrize("mode", MODES)
+def test_an_upgrade_removes_the_metadata(make_mesh, await_form, released, tmp_path, mode):
+    """Meanwhile the old primary sends references, for which a new replica needs a copy."""
+    mesh = make_released(make_mesh, released, tmp_path, enable_debug_command="yes", **MODES[mode])
+    primary = serving_primary(mesh)
+    write_probe(primary)
+    write_everything(primary, "")
+    run(primary, ("RPUSH", "{t}built", *items()))
+    await_form(mesh, is_plain=False)
+    for node in mesh:
+        if node is not primary:
+            upgrade_member(mesh, node)
+    run(primary, ("RENAME", "{t}built", "{t}live"), ("COPY", "{t}live", "{t}copy"))
+    expected = assert_equal(mesh, primary)
+    upgrade_member(mesh, primary)
+    await_form(mesh)
+    primary = serving_primary(mesh)
+    assert not cluster.differences([expected, assert_equal(mesh, primary)])
+    write_everything(primary, "later:")
+    assert_equal(mesh, primary)
+    assert not any("malformed" in node.log() for node in mesh)
 
 
 # ---- unsent writes ----

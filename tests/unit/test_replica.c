@@ -491,32 +491,6 @@ START_TEST(test_a_stub_needs_all_pieces)
 }
 END_TEST
 
-START_TEST(test_a_reference_is_refused_after_a_concurrent_write)
-{
-	static const char *const writes[] = { "SET {t}other 1", "APPEND {t}a x", "SADD {t}b x",
-					      "FLUSHDB" };
-	const uint8_t poll[10] = { WORKER_POLL, [9] = POLL_TAKES_REFERENCES | POLL_HAS_ONE_WRITER };
-	struct buf bytes = { 0 };
-	for (size_t i = 0; i < sizeof(writes) / sizeof(*writes); i++) {
-		net_open(&net, 2);
-		ck_assert(replica_serve(net.node[0].replica, (struct slice){ poll, sizeof(poll) },
-					REFUSAL_NONE, &bytes));
-		run_all(0, "SETRANGE {t}a 1100000 x");
-		net_sync(&net, false);
-		const struct slice delta = delta_of("RENAME {t}a {t}b", &bytes);
-		run_all(1, writes[i]);
-		ck_assert_uint_lt(delta.len, 200);
-		ck_assert_int_eq(replica_merge_delta(net.node[1].replica, delta),
-				 i == 0 ? REFUSAL_NONE : REFUSAL_DIVERGED);
-		net_sync(&net, true);
-		ck_assert_ptr_null(net_difference(&net, 0, 1));
-		expect_everywhere("EXISTS {t}b", ":1", writes[i]);
-		net_close(&net);
-	}
-	buf_free(&bytes);
-}
-END_TEST
-
 int main(void)
 {
 	const struct test_entry tests[] = {
@@ -536,7 +510,6 @@ int main(void)
 		TEST(test_backlog_wraps_and_omits),
 		TEST(test_backlog_keeps_its_records_when_resized),
 		TEST(test_a_stub_needs_all_pieces),
-		TEST_SLOW(test_a_reference_is_refused_after_a_concurrent_write),
 	};
 	return RUN_TESTS("replica", tests);
 }

@@ -180,8 +180,6 @@ enum worker_message {
 
 enum poll_flag {
 	POLL_EXPECTS_STUBS = 1,    /* otherwise the pieces so far are of no more use */
-	POLL_TAKES_REFERENCES = 2, /* always; a worker makes none before its first poll */
-	POLL_HAS_ONE_WRITER = 4,   /* per partition */
 };
 
 enum refusal {

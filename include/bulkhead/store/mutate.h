@@ -64,10 +64,6 @@ struct entry *mut_value_copy(struct shard *sh, const struct entry *from, unsigne
 struct entry *mut_value_move(struct shard *sh, unsigned from_db, const struct key *from_key,
 			     struct entry *from, unsigned db, const struct key *k,
 			     struct entry *old);
-/* The same to an absent key of the same partition. It always emits a KEY_MOVE, so it must not be
- * recorded for peers. */
-struct entry *mut_value_rename(struct shard *sh, unsigned from_db, const struct key *from_key,
-			       struct entry *from, unsigned db, const struct key *k);
 /* Tells `sink` the effects that create the target of `move` with its current value. For a sink that
  * has just received the KEY_MOVE and may not know its source. */
 void mut_emit_move_target(struct shard *sh, const struct effect *move, struct effect_sink *sink);

@@ -186,16 +186,6 @@ struct effect replicated_span_effect(const struct shard *sh, unsigned partition,
 				     const struct span *s);
 struct span replicated_span_of(const struct effect *e);
 
-enum transfer_kind { TRANSFER_COPY, TRANSFER_MOVE };
-
-/* A value that RENAME, MOVE or COPY takes to another key. */
-struct value_transfer {
-	enum transfer_kind kind;
-	unsigned from_db, to_db;
-	const struct key *from, *to;
-	struct entry *value, *overwritten; /* the second may be NULL */
-};
-
 /* Tells src/crdt what effects alone do not. */
 struct write_recorder {
 	/* The next effect depends on the present state of the key `e` (NULL: absent), or of its
@@ -223,9 +213,6 @@ struct write_recorder {
 	 * has consumed it, or it was delivered before a late entry moved that id back. */
 	bool (*was_delivered)(struct shard *sh, unsigned db, const struct key *k, const void *group,
 			      uint32_t group_len, struct stream_id id);
-	/* Does the transfer and returns the new entry, if peers can repeat it with their own copy
-	 * of the value. Otherwise returns NULL, and may have removed and cleared `overwritten`. */
-	struct entry *(*transfer)(struct shard *sh, struct value_transfer *t);
 };
 
 /* Returns true if writes are now recorded: they are a client's, not a merge's or metadata. */

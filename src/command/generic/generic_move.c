@@ -34,18 +34,6 @@ static void error_same(struct exec *x)
 	exec_error(x, "ERR source and destination objects are the same");
 }
 
-/* Returns the new entry. */
-static struct entry *transfer(struct shard *sh, struct value_transfer t)
-{
-	struct entry *e =
-		replicated_records_merges(sh) ? sh->recording.recorder->transfer(sh, &t) : NULL;
-	if (e != NULL)
-		return e;
-	if (t.kind == TRANSFER_COPY)
-		return mut_value_copy(sh, t.value, t.to_db, t.to, t.overwritten);
-	return mut_value_move(sh, t.from_db, t.from, t.value, t.to_db, t.to, t.overwritten);
-}
-
 /* To another shard a value cannot move, so it is copied. */
 static bool rename_foreign(struct exec *x, const struct key *from, const struct entry *e,
 			   const struct key *to, struct entry *old)
@@ -101,8 +89,7 @@ static bool rename_key(struct exec *x, bool only_if_free)
 		if (!rename_foreign(x, &from, e, &to, old))
 			return false;
 	} else {
-		const struct value_transfer t = { TRANSFER_MOVE, x->db, x->db, &from, &to, e, old };
-		carry_use(x, e, transfer(x->sh, t));
+		carry_use(x, e, mut_value_move(x->sh, x->db, &from, e, x->db, &to, old));
 		exec_notify(x, &from, NOTIFY_GENERIC, "rename_from");
 	}
 	exec_notify(x, &to, NOTIFY_GENERIC, "rename_to");
@@ -158,9 +145,8 @@ void run_copy(struct exec *x)
 		return;
 	if (copies) {
 		const int old_type = notify_type_of(old);
-		const struct value_transfer t = { TRANSFER_COPY, x->db, db, &from, &to, e, old };
 		const uint64_t unwritten = arena_unwritten_bytes(x->sh);
-		(void)transfer(x->sh, t);
+		(void)mut_value_copy(x->sh, e, db, &to, old);
 		if (!admit_unwritten(x, unwritten))
 			return;
 		if (old)
@@ -185,8 +171,7 @@ void run_move(struct exec *x)
 	struct entry *e = exec_lookup_write(x, &k);
 	bool moves = e && !mut_lookup_write(x->sh, db, &k);
 	if (moves) {
-		const struct value_transfer t = { TRANSFER_MOVE, x->db, db, &k, &k, e, NULL };
-		carry_use(x, e, transfer(x->sh, t));
+		carry_use(x, e, mut_value_move(x->sh, x->db, &k, e, db, &k, NULL));
 		exec_notify(x, &k, NOTIFY_GENERIC, "move_from");
 		notify(x->sh, db, &k, NOTIFY_GENERIC, "move_to");
 	}

@@ -60,7 +60,7 @@ static void list_op(struct listing *l, enum task_kind kind, struct wire op)
 	struct task task = { .kind = kind, .db = head >> OP_DB_SHIFT, .key = wire_bytes(&op) };
 	l->is_incomplete |= target == OP_FLUSH;
 	task.type = UNIT_ANY_TYPE;
-	/* A reference replaces its key. The source of a move has a removal of its own. */
+	/* A reference replaces its key. */
 	task.number = target == OP_REFERENCE ? ALL_TYPES : op_removed_types(target, removal, &op);
 	/* An object also vanishes with its last element. The receiver may have other elements of
 	 * it, which the source's walk would not reach. */

@@ -39,7 +39,7 @@ static bool is_absent(const struct shard *sh, unsigned db, const struct key *k)
 	return key_types(sh, db, k) == 0;
 }
 
-/* Messages and flushes stay, and depend on no key. A reference depends on another one. */
+/* Messages and flushes stay, and depend on no key. A reference depends on the writes before it. */
 static void add_operation(struct prune *p, unsigned tag, struct wire op, struct prune_record *r)
 {
 	const uint16_t partition = (uint16_t)(tag & ~(unsigned)OP_TAG_FLAGS);

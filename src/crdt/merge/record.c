@@ -202,30 +202,6 @@ static void created(struct shard *sh, unsigned db, const struct key *k)
 	replica_release(r, mark);
 }
 
-/* Only the value travels as a reference. The removals and the TTL are ordinary operations. */
-static struct entry *transfer(struct shard *sh, struct value_transfer *t)
-{
-	struct replica *r = replica_of(sh);
-	if (!reference_is_worthwhile(r, t) || replica_is_plain(r, t->to->partition))
-		return NULL;
-	if (t->overwritten != NULL)
-		mut_key_remove(sh, t->to_db, t->to, t->overwritten, REMOVE_OVERWRITTEN);
-	t->overwritten = NULL;
-	const unsigned mark = replica_mark(r);
-	sh->tx.fixed_stamp = tx_stamp(sh);
-	struct entry *e = reference_record(r, t);
-	if (e != NULL && t->kind == TRANSFER_MOVE) {
-		const struct object source = key_object(r, t->from_db, t->from, TYPE_STRING);
-		const struct effect removal = object_effect(&source, EFFECT_KEY_REMOVE);
-		record_key_effect(r, &removal);
-	}
-	sh->tx.fixed_stamp = 0;
-	replica_release(r, mark);
-	if (e == NULL || entry_type(e) == TYPE_STRING || entry_expire(e) == 0)
-		return e;
-	return mut_ttl_set(sh, t->to_db, t->to, e, entry_expire(e));
-}
-
 static void accessed(struct shard *sh, unsigned db, const struct key *k, const struct entry *e)
 {
 	accesses_note(replica_of(sh), db, k, e);
@@ -457,7 +433,8 @@ static void section_begun(struct shard *sh, struct log_point point)
 	const struct round_words *round = &sh->page->round;
 	if (leads_any(r) && !r->config.has_gate &&
 	    !(shardpage_is_in_round(sh->page) && round->logged == round->staged))
-		append(r, BACKLOG_SECTION, (struct slice){ (const uint8_t *)&point, sizeof(point) });
+		append(r, BACKLOG_SECTION,
+		       (struct slice){ (const uint8_t *)&point, sizeof(point) });
 }
 
 static void committed(struct shard *sh)
@@ -510,8 +487,7 @@ void record_attach(struct replica *r)
 					       .prepare = prepare,
 					       .section_begun = section_begun,
 					       .committed = committed,
-					       .was_delivered = was_delivered,
-					       .transfer = transfer };
+					       .was_delivered = was_delivered };
 	r->sh->recording.recorder = &r->recorder;
 	r->sh->recording.intent.use = STRING_PLAIN;
 	r->sh->recording.is_strong = r->config.is_strong;

@@ -1,16 +1,16 @@
-/* A reference names a value of the same partition instead of containing it. Origin and receiver run
- * the same steps: they move or copy their own value, and give all its elements the operation's dot,
- * as the conversion of standalone data does. The result is a state that ordinary writes could have
- * made, so it merges like any other. A reference to the key itself only renews the dots. The groups
- * of a stream can differ between nodes, so they follow as ordinary operations.
+/* A reference names what the receiver already has, instead of containing it.
+ *
+ * A renewal names a filter. Origin and receiver give it the operation's dot, as the conversion of
+ * standalone data does.
  *
  * A range names the members that a sorted set loses. Those with an explicit cell precede it as
  * ordinary operations, because their counters have to be reset.
  *
  * The receiver's value equals the origin's unless it has writes that the origin had not seen. It
- * then refuses the delta, and gets its result by a state sync.
+ * then refuses the delta, and gets its result by a state sync. So it does with any other reference:
+ * a primary of release 0.4.0 sends those for RENAME, MOVE and COPY.
  *
- * Invariant: a reference is applied only if both keys have exactly the writes that they had on the
+ * Invariant: a reference is applied only if the key has exactly the writes that it had on the
  * origin.
  */
 #include "merge/reference.h"
@@ -31,64 +31,7 @@ static bool has_name(const struct key *k, struct slice name)
 	return slice_equals((struct slice){ k->ptr, k->len }, name);
 }
 
-static bool is_in_place(const struct value_transfer *t)
-{
-	return t->from_db == t->to_db &&
-	       has_name(t->from, (struct slice){ t->to->ptr, t->to->len });
-}
-
-/* The dots of other values are in their entries and elements, where the store sets them. */
-static bool has_dots_in_metadata(enum value_type type)
-{
-	return type != TYPE_STRING && object_types[type]->collection == NULL;
-}
-
-static bool is_possible(const struct shard *sh, const struct value_transfer *t)
-{
-	if (t->value == NULL)
-		return false;
-	return is_in_place(t) ||
-	       (key_types(sh, t->to_db, t->to) == 0 &&
-		key_tables_with(sh, t->from_db, t->from, ALL_TYPES << HIDDEN_SHADOW) == 0);
-}
-
-/* Returns the target. A moved source keeps its cells until its removal, the next operation. */
-static struct object run(struct replica *r, const struct value_transfer *t)
-{
-	const enum value_type type = entry_type(t->value);
-	struct object source = key_object(r, t->from_db, t->from, type),
-		      target = key_object(r, t->to_db, t->to, type);
-	if (t->kind == TRANSFER_MOVE && !is_in_place(t)) {
-		(void)mut_value_rename(r->sh, t->from_db, t->from, t->value, t->to_db, t->to);
-		if (has_dots_in_metadata(type))
-			object_types[type]->record_removal(&source);
-	} else if (!is_in_place(t)) {
-		(void)mut_value_copy(r->sh, t->value, t->to_db, t->to, NULL);
-	}
-	struct conversion c = { 0 };
-	while (has_dots_in_metadata(type) && !object_types[type]->convert(&target, &c))
-		c.has_begun = true;
-	return target;
-}
-
 /* ---- the origin ---- */
-
-bool reference_is_worthwhile(const struct replica *r, const struct value_transfer *t)
-{
-	return t->from->partition == t->to->partition && (r->poll_flags & POLL_HAS_ONE_WRITER) &&
-	       !r->is_unfinished[t->to->partition] && op_may_refer_to(r, t->value);
-}
-
-struct entry *reference_record(struct replica *r, const struct value_transfer *t)
-{
-	if (!is_possible(r->sh, t))
-		return NULL;
-	struct object target = run(r, t);
-	op_put_reference(&target, t->kind, t->from_db, t->from);
-	if (object_types[target.type]->record_local != NULL)
-		object_types[target.type]->record_local(&target);
-	return object_data(&target);
-}
 
 struct range_recording {
 	struct effect_sink sink;
@@ -111,15 +54,12 @@ static void record_member(struct effect_sink *sink, const struct effect *e)
 	replica_release(rec->o->r, mark);
 }
 
-/* A peer that cannot take a reference needs a state sync. Where that is likely, operations are
- * better as long as they fit. */
-static bool should_list_members(const struct replica *r, unsigned partition, uint64_t bytes)
+/* A peer that cannot take a reference needs a state sync, so operations are better as long as they
+ * fit. */
+static bool should_list_members(const struct replica *r, uint64_t bytes)
 {
 	enum { COPIES = 4 }; /* a receiver's: the delta, its undo, and the WAL frame twice */
-	const bool is_likely_taken =
-		(r->poll_flags & POLL_HAS_ONE_WRITER) && !r->is_unfinished[partition];
-	return bytes <= (is_likely_taken ? r->config.backlog_bytes / 2 : DELTA_BYTES_MAX) &&
-	       memory_allows_heap(r->sh, COPIES * bytes);
+	return bytes <= DELTA_BYTES_MAX && memory_allows_heap(r->sh, COPIES * bytes);
 }
 
 static void put_end(struct buf *out, const struct zset_element *end)
@@ -136,7 +76,7 @@ void reference_record_range(struct object *o, const struct effect *range)
 	struct range_recording rec = {
 		.sink = { record_member },
 		.o = o,
-		.lists_all = should_list_members(o->r, o->key->partition, bytes),
+		.lists_all = should_list_members(o->r, bytes),
 	};
 	range_expand(o->sh, range, &rec.sink);
 	if (rec.unlisted == 0)
@@ -152,30 +92,16 @@ void reference_record_range(struct object *o, const struct effect *range)
 
 /* ---- a receiver ---- */
 
-static bool has_concurrent_writes(struct replica *r, const struct value_transfer *t,
+static bool has_concurrent_writes(struct replica *r, unsigned db, const struct key *k,
 				  const struct op *op)
 {
 	size_t count;
-	const struct written_key *keys =
-		recent_keys(r, t->to->partition, op->ours, op->seen, &count);
+	const struct written_key *keys = recent_keys(r, k->partition, op->ours, op->seen, &count);
 	for (size_t i = 0; keys != NULL && i < count; i++) {
-		if (keys[i].db == RECENT_FLUSH ||
-		    (keys[i].db == t->from_db && has_name(t->from, keys[i].name)) ||
-		    (keys[i].db == t->to_db && has_name(t->to, keys[i].name)))
+		if (keys[i].db == RECENT_FLUSH || (keys[i].db == db && has_name(k, keys[i].name)))
 			return true;
 	}
 	return keys == NULL;
-}
-
-static void raise_events(struct shard *sh, const struct value_transfer *t)
-{
-	const bool is_rename = t->from_db == t->to_db;
-	if (t->kind == TRANSFER_COPY) {
-		notify(sh, t->to_db, t->to, NOTIFY_GENERIC, "copy_to");
-		return;
-	}
-	notify(sh, t->from_db, t->from, NOTIFY_GENERIC, is_rename ? "rename_from" : "move_from");
-	notify(sh, t->to_db, t->to, NOTIFY_GENERIC, is_rename ? "rename_to" : "move_to");
 }
 
 static struct zset_element take_end(struct wire *in)
@@ -198,9 +124,8 @@ static enum refusal apply_range(struct replica *r, unsigned db, const struct key
 	if (in->is_bad || in->left > 0)
 		return REFUSAL_MALFORMED;
 	struct entry *e = keyspace_find(r->sh, db, k);
-	const struct value_transfer t = { .from_db = db, .to_db = db, .from = k, .to = k };
 	if (e == NULL || entry_type(e) != TYPE_ZSET ||
-	    (!op->saw_everything && has_concurrent_writes(r, &t, op)) ||
+	    (!op->saw_everything && has_concurrent_writes(r, db, k, op)) ||
 	    zset_range_find(e, &ends, &rank) != count)
 		return REFUSAL_DIVERGED;
 	notify(r->sh, db, k, NOTIFY_ZSET, "zrem");
@@ -215,19 +140,14 @@ enum refusal reference_apply(struct replica *r, unsigned db, const struct key *k
 	if (kind == OP_REFERENCE_RANGE)
 		return apply_range(r, db, k, op);
 	const unsigned from_db = wire_u8(in);
-	struct key from;
-	if (!key_decode(in, k->partition, &from) || in->left > 0 || kind > TRANSFER_MOVE ||
-	    from_db >= BH_MEMBER_DBS)
+	const struct slice from = wire_bytes(in);
+	if (in->is_bad || in->left > 0 || kind > OP_REFERENCE_RANGE)
 		return REFUSAL_MALFORMED;
-	const struct value_transfer t = { kind,  from_db, db,
-					  &from, k,       keyspace_find(r->sh, from_db, &from),
-					  NULL };
-	if (!is_possible(r->sh, &t) || has_concurrent_writes(r, &t, op))
+	const struct entry *e = keyspace_find(r->sh, db, k);
+	if (from_db != db || !has_name(k, from) || e == NULL || has_concurrent_writes(r, db, k, op))
 		return REFUSAL_DIVERGED;
-	struct object target = run(r, &t);
-	if (object_types[target.type]->drop_local != NULL)
-		object_types[target.type]->drop_local(&target);
-	if (!is_in_place(&t))
-		raise_events(r->sh, &t);
+	struct object o = key_object(r, db, k, entry_type(e));
+	for (struct conversion c = { 0 }; !object_methods(&o)->convert(&o, &c);)
+		c.has_begun = true;
 	return REFUSAL_NONE;
 }

@@ -175,10 +175,8 @@ struct object_type {
 	void (*sweep)(struct object *o, struct sweep *sweep);
 	/* Removes the metadata under derived names, without telling peers. */
 	void (*drop_derived)(struct object *o);
-	/* For the state in which nodes with the same writes may differ, and which convert() leaves
-	 * out. The first appends the operations that create it. The second removes it. */
+	/* Appends the operations that create the state which convert() leaves out. */
 	void (*record_local)(struct object *o);
-	void (*drop_local)(struct object *o);
 	/* Before an effect from the primary is applied: sets its keyspace event. `hint` is the enum
 	 * string_use of a string's effect, or the `count` that a GROUP_SET had. NULL: `events`. */
 	void (*name_event)(struct object *o, const struct effect *e, unsigned hint);

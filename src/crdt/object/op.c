@@ -64,17 +64,15 @@ void object_op_end(const struct object *o)
 bool op_may_refer_to(const struct replica *r, const struct entry *value)
 {
 	enum { PIECES_MIN = 8, SAMPLES = 8 };
-	return (r->poll_flags & POLL_TAKES_REFERENCES) &&
-	       value_bytes(r->sh, value, SAMPLES) > PIECES_MIN * r->config.piece_bytes;
+	return value_bytes(r->sh, value, SAMPLES) > PIECES_MIN * r->config.piece_bytes;
 }
 
-void op_put_reference(const struct object *o, enum transfer_kind kind, unsigned from_db,
-		      const struct key *from)
+void op_put_renewal(const struct object *o)
 {
 	struct buf *out = op_begin(o, OP_REFERENCE, 0);
-	wire_put_u8(out, kind);
-	wire_put_u8(out, from_db);
-	wire_put_bytes(out, (struct slice){ from->ptr, from->len });
+	wire_put_u8(out, OP_REFERENCE_RENEWAL);
+	wire_put_u8(out, o->db);
+	wire_put_bytes(out, (struct slice){ o->key->ptr, o->key->len });
 	object_op_end(o);
 }
 

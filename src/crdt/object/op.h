@@ -14,7 +14,7 @@
  *
  * OP_REFERENCE writes a value that the receiver already has (merge/reference.h). Its payload is
  *
- *   enum transfer_kind u8 | the value's database u8 | its key as a byte string
+ *   OP_REFERENCE_RENEWAL u8 | the database again u8 | the key again
  *
  * or, if it removes a range of members from a sorted set,
  *
@@ -29,7 +29,7 @@ struct prior;
 
 enum op_target { OP_REFERENCE = 13, OP_REMOVES_ONLY = 14, OP_FLUSH = 15 };
 enum { OP_DB_SHIFT = 4, OP_REASON_SHIFT = 6, ALL_TYPES = (1 << TYPE__COUNT) - 1 };
-enum { OP_REFERENCE_RANGE = TRANSFER_MOVE + 1 };
+enum { OP_REFERENCE_RENEWAL = 1, OP_REFERENCE_RANGE };
 enum { OP_ALL_DBS = 255 }; /* in the byte that names the database of an OP_FLUSH */
 _Static_assert(BH_MEMBER_DBS == 1 << OP_DB_SHIFT && (int)CORE_TYPES == (int)OP_REASON_SHIFT &&
 		       (int)TYPE__COUNT <= (int)OP_REFERENCE,
@@ -43,11 +43,10 @@ const struct prior *op_prior(const struct replica *r);
  * append its payload to. */
 struct buf *object_op_begin(const struct object *o);
 void object_op_end(const struct object *o);
-/* Returns true if the value is large enough for OP_REFERENCE, and the peers know that. */
+/* Returns true if the value is large enough for OP_REFERENCE. */
 bool op_may_refer_to(const struct replica *r, const struct entry *value);
-/* Appends an OP_REFERENCE: the object gets the value of that key, which may be its own. */
-void op_put_reference(const struct object *o, enum transfer_kind kind, unsigned from_db,
-		      const struct key *from);
+/* Appends an OP_REFERENCE that gives the object's value a new dot. */
+void op_put_renewal(const struct object *o);
 /* Returns true if there is memory for operations of so many bytes. Otherwise the caller leaves them
  * out, and peers get the transaction by a state sync. */
 bool op_reserve(struct replica *r, uint64_t bytes);

@@ -187,8 +187,9 @@ static struct partset find_ready(const struct mesh *m)
 	if (election_member_in_other_mode(m) != 0)
 		return none;
 	for (unsigned p = 0; p < BH_PARTITIONS && m->integrity.state != DATA_WHOLE; p++) {
-		if (m->integrity.state == DATA_TORN ? election_is_torn(m, p)
-						    : !partset_has(&pr->active, p) && !is_forced(m, p))
+		if (m->integrity.state == DATA_TORN
+			    ? election_is_torn(m, p)
+			    : !partset_has(&pr->active, p) && !is_forced(m, p))
 			partset_remove(&ready, p);
 	}
 	/* Replacing a partition empties its shard's backlog, from which a primary sends. */
@@ -460,7 +461,8 @@ static void activate(struct mesh *m)
 		/* New writes would bypass the handover's fence. */
 		if (partset_has(&pr->handover.partitions, p))
 			continue;
-		if (election_awaited(m, p) == NULL && !awaits_definitions(m, p) && !election_is_torn(m, p))
+		if (election_awaited(m, p) == NULL && !awaits_definitions(m, p) &&
+		    !election_is_torn(m, p))
 			partset_add(&confirmed, p);
 	}
 	/* The clients of a sole primary expect it to write every key. */

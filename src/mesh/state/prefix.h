@@ -34,7 +34,7 @@ struct peer_cut {
 	/* Receiving. */
 	struct stored_vector of[BH_PARTITIONS]; /* includes all that the peer has sent */
 	struct partset open;                    /* has grown since it was last reached */
-	struct partset led; /* by the peer, as of the last step */
+	struct partset led;                     /* by the peer, as of the last step */
 	bool must_ask, is_asking;               /* while either is set, `of` is no cut */
 	bool is_torn;                           /* or loading, as of its last answer */
 	uint64_t asked_us;

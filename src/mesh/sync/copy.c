@@ -132,7 +132,7 @@ static bool adopt(struct mesh *m, unsigned p, struct slice reference)
 static bool is_for_file(const struct mesh *m, const struct peer_link *l, unsigned p)
 {
 	return prefix_holds(m, p) && (m->consensus != NULL || divergence_is_source(m, l, p) ||
-				   stored_includes(&l->report.latest[p], &m->partition[p].fed));
+				      stored_includes(&l->report.latest[p], &m->partition[p].fed));
 }
 
 /* A merge would put this partition ahead of the others. So a replica waits until its primary has
@@ -140,7 +140,8 @@ static bool is_for_file(const struct mesh *m, const struct peer_link *l, unsigne
 static bool awaits_primary(const struct mesh *m, unsigned p)
 {
 	const struct peer_link *l = link_of_node(m, m->members.table.primary[p].node_id);
-	return prefix_holds(m, p) && reach_hears(m, l) && partset_has(&l->primary.stance.writing, p);
+	return prefix_holds(m, p) && reach_hears(m, l) &&
+	       partset_has(&l->primary.stance.writing, p);
 }
 
 bool copy_may_begin(struct mesh *m, const struct peer_link *l, unsigned p)

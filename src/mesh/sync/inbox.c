@@ -39,7 +39,8 @@ static enum verdict judge(const struct mesh *m, const struct delta *delta)
 {
 	const struct vector *fed = stored_get(&m->partition[delta->partition].fed);
 	if (replace_blocks(m, delta->partition) || spool_blocks(m, delta->partition) ||
-	    divergence_has(&m->divergence, delta->partition) || integrity_blocks(m, delta->partition))
+	    divergence_has(&m->divergence, delta->partition) ||
+	    integrity_blocks(m, delta->partition))
 		return VERDICT_EARLY;
 	if (vector_conflicts(fed, &delta->span))
 		return VERDICT_OVERLAP;

@@ -299,14 +299,6 @@ struct entry *mut_value_move(struct shard *sh, unsigned from_db, const struct ke
 	return e;
 }
 
-struct entry *mut_value_rename(struct shard *sh, unsigned from_db, const struct key *from_key,
-			       struct entry *from, unsigned db, const struct key *k)
-{
-	struct entry *e = move_entry(sh, from_db, from_key, from, db, k, NULL);
-	emit_move(sh, from_db, from_key, db, k, e);
-	return e;
-}
-
 void mut_emit_move_target(struct shard *sh, const struct effect *move, struct effect_sink *sink)
 {
 	struct effect_sink *all = sh->sink;

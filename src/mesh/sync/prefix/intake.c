@@ -107,7 +107,8 @@ bool intake_hold_delta(struct mesh *m, const struct delta *delta, struct slice b
 bool intake_hold_message(struct mesh *m, struct slice message)
 {
 	if (m->causal != NULL || m->integrity.state == DATA_TORN ||
-	    (!prefix_has_writes(m) && m->round.stage != ROUND_RUNNING && m->loading.stage == LOAD_IDLE))
+	    (!prefix_has_writes(m) && m->round.stage != ROUND_RUNNING &&
+	     m->loading.stage == LOAD_IDLE))
 		return false;
 	intake_hold(m, WORKER_PUBLISH, message);
 	return true;
@@ -373,7 +374,8 @@ static void review_last_round(struct mesh *m)
 
 /* ---- the steps ---- */
 
-/* Only a follower keeps track of its peers' cuts. In cluster mode they have what each peer leads. */
+/* Only a follower keeps track of its peers' cuts. In cluster mode they have what each peer
+ * leads. */
 static void review_role(struct mesh *m)
 {
 	for (unsigned i = 0; i < m->links; i++) {

@@ -4,8 +4,9 @@
  * added. Repair works per partition. So after a replay, a copy or a gap in the stream, the receiver
  * asks the sender for its vectors.
  *
- * In cluster mode each primary has a history of its own. A peer's cut then has the partitions that it
- * leads, and those without a primary that this node hears. So no primary's writes wait for another's.
+ * In cluster mode each primary has a history of its own. A peer's cut then has the partitions that
+ * it leads, and those without a primary that this node hears. So no primary's writes wait for
+ * another's.
  *
  * Invariant: `held.safe` is a union of cuts, which is a cut, and `fed` includes it.
  */
@@ -56,7 +57,8 @@ void peer_cut_free(struct peer_cut *cut)
 
 bool peer_cuts_concern(const struct mesh *m, const struct peer_link *l, unsigned p)
 {
-	if (!prefix_applies(m) || !m->primary.is_spread || partset_has(&l->primary.stance.writing, p))
+	if (!prefix_applies(m) || !m->primary.is_spread ||
+	    partset_has(&l->primary.stance.writing, p))
 		return true;
 	const struct peer_link *primary = link_of_node(m, m->members.table.primary[p].node_id);
 	return prefix_follows(m, p) &&

@@ -9,7 +9,8 @@ enum { STEPS = 64 }; /* a change of 1/n is worth a message */
 void sizes_send(const struct mesh *m, struct peer_link *l)
 {
 	uint64_t bytes = 0;
-	if (m->members.table.protocol < PEER_VERSION_5 || !(prefix_applies(m) || m->consensus != NULL))
+	if (m->members.table.protocol < PEER_VERSION_5 ||
+	    !(prefix_applies(m) || m->consensus != NULL))
 		return;
 	for (unsigned i = 0; i < m->self.shards; i++)
 		bytes += load_acquire(&m->channel[i].page->usage.data_bytes);

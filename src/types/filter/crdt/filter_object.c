@@ -76,9 +76,7 @@ static struct share *own_share(const struct versions *v, const struct share *aft
 	SHARES_EACH (s, v) {
 		if (s->version != v->shares[v->count - 1].version || (after != NULL && s <= after))
 			continue;
-		/* In strong mode no write is concurrent with another. */
-		if (span_covers(&own, s->dot) || s->dot == o->sh->tx.fixed_stamp ||
-		    o->sh->recording.is_strong)
+		if (span_covers(&own, s->dot) || s->dot == o->sh->tx.fixed_stamp)
 			return s;
 	}
 	return NULL;
@@ -127,9 +125,7 @@ static void record_edit(struct versions *v, const struct effect *e, const struct
 /* Returns true if peers are very likely to have the value as it was before the edit. */
 static bool is_uncontended(const struct versions *v)
 {
-	const struct replica *r = v->o->r;
-	return v->count == 1 && ((r->poll_flags & POLL_HAS_ONE_WRITER) ||
-				 tx_stamp_ms(v->shares->last) < r->stable_ms);
+	return v->count == 1 && tx_stamp_ms(v->shares->last) < v->o->r->stable_ms;
 }
 
 /* Makes the edited data a new version. */
@@ -139,7 +135,7 @@ static void record_takeover(struct versions *v, const struct effect *e)
 	const struct entry *data = object_data(o);
 	if (is_uncontended(v) && op_may_refer_to(o->r, data)) {
 		start_version(v);
-		op_put_reference(o, TRANSFER_MOVE, o->db, o->key);
+		op_put_renewal(o);
 		record_edit(v, e, v->shares);
 		return;
 	}

@@ -720,16 +720,6 @@ static void record_local(struct object *o)
 	}
 }
 
-static void drop_local(struct object *o)
-{
-	struct replicated_stream s;
-	open_stream(&s, o);
-	for (struct stream_group *g; (g = stream_groups_at(&s, 0)) != NULL;)
-		mut_group_remove(&s.data, g);
-	if (s.data.stream->idmp != NULL)
-		mut_idmp_drop(&s.data);
-}
-
 static bool outlives_removal(const struct effect *e)
 {
 	if (e->kind == EFFECT_GROUP_SET)
@@ -799,7 +789,6 @@ const struct object_type stream_object = {
 	.parts = &parts,
 	.drop_derived = record_removal,
 	.record_local = record_local,
-	.drop_local = drop_local,
 	.name_event = name_event,
 	.may_differ = may_differ,
 	.restate = restate,
