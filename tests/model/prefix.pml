@@ -1,4 +1,4 @@
-/* A replica of a sole primary is a prefix of its history (src/mesh/sync/prefix/, ADR 171).
+/* A replica of a primary is a prefix of its history (src/mesh/sync/prefix/, ADR 171).
  *
  * The primary's writes alternate between two partitions, each on its own shard. A set of writes is
  * a mask, and the cuts are its prefixes. There are two scenarios.

@@ -77,13 +77,13 @@ def start(make_mesh, await_form, mode="primary", **options):
     return mesh, primary, next(node for node in mesh if node is not primary)
 
 
-def snapshot(node):
+def snapshot(node, ignored=()):
     found = {}
     with connection(node.port) as link:
         ask(link, "READONLY")  # for strong mode
         for db in DATABASES:
             ask(link, "SELECT", db)
-            for key in (key for key in ask(link, "KEYS", "*") if not key.startswith("brief:")):
+            for key in (key for key in ask(link, "KEYS", "*") if not key.startswith(("brief:", *ignored))):
                 found[db, key] = [ask(link, "DEBUG", "DIGEST-VALUE", key), ask(link, "PEXPIRETIME", key)]
                 if key.endswith(("stream", "empty")):
                     found[db, key] += ask(link, "XINFO", "GROUPS", key), ask(link, "XPENDING", key, "g")
@@ -92,12 +92,12 @@ def snapshot(node):
     return found
 
 
-def assert_equal(mesh, writer):
+def assert_equal(mesh, writer, ignored=()):
     confirm(writer, len(mesh) - 1)
-    expected = snapshot(writer)
+    expected = snapshot(writer, ignored)
     for node in mesh:
         await_event("it serves", lambda node=node: read(node, "EXISTS", "absent") == 0, every=0.05)
-        assert not cluster.differences([expected, snapshot(node)]), node.node_id
+        assert not cluster.differences([expected, snapshot(node, ignored)]), node.node_id
     return expected
 
 
@@ -284,11 +284,12 @@ def test_an_upgrade_removes_the_metadata(make_mesh, await_form, released, tmp_pa
         if node is not primary:
             upgrade_member(mesh, node)
     run(primary, ("RENAME", "{t}built", "{t}live"), ("COPY", "{t}live", "{t}copy"))
-    expected = assert_equal(mesh, primary)
+    hyperloglogs = ("hll", "other")  # in a mergeable partition, each node caches their counts by itself
+    expected = assert_equal(mesh, primary, hyperloglogs)
     upgrade_member(mesh, primary)
     await_form(mesh)
     primary = serving_primary(mesh)
-    assert not cluster.differences([expected, assert_equal(mesh, primary)])
+    assert not cluster.differences([expected, assert_equal(mesh, primary, hyperloglogs)])
     write_everything(primary, "later:")
     assert_equal(mesh, primary)
     assert not any("malformed" in node.log() for node in mesh)

@@ -1,5 +1,5 @@
 /* Rounds: how the shards of a node act together (tests/model/round.pml). In causal and strong mode
- * they merge only so. In eventual mode the replica of a sole primary does.
+ * they merge only so. In eventual mode the replica of a primary does.
  *
  * Gossip sends every worker a WORKER_ROUND with its share of the peers' writes. The worker stages
  * it in the shardpage and goes on serving clients. Once all shards have staged it, the round is

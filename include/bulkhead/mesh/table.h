@@ -60,7 +60,7 @@ enum {
 	RULE_POSTPONED = 4,  /* the node keeps its rule until then, against its setting */
 };
 
-/* Of a replica of a sole primary (mesh/sync/prefix/integrity.c). */
+/* Of a replica of a primary (mesh/sync/prefix/integrity.c). */
 enum data_state {
 	DATA_WHOLE,   /* it is that of a cut of the primary */
 	DATA_LOADING, /* it will be once the redo file is loaded */

@@ -11,7 +11,7 @@
  * What is too large to wait is merged at once, behind the gate (gate.c).
  *
  * Strong mode uses all this with one source, its primary (log.c, replace.c). But what is too large
- * to wait goes through the redo file, as with any other sole primary (state/prefix.h).
+ * to wait goes through the redo file, as with any other primary (state/prefix.h).
  */
 #ifndef BULKHEAD_MESH_STATE_CAUSAL_H
 #define BULKHEAD_MESH_STATE_CAUSAL_H

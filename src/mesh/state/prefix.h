@@ -1,4 +1,4 @@
-/* The state of sync/prefix/: each replica of a sole primary is a prefix of its history (ADR 171,
+/* The state of sync/prefix/: each replica of a primary is a prefix of its history (ADR 171,
  * tests/model/prefix.pml).
  *
  * The primary's stream goes from cut to cut (live_cuts.c), and a replica changes its data only from

@@ -11,7 +11,7 @@
  * Without that room the diff goes to disk (spool.c). A partition that has diverged is not compared,
  * but always takes the copy, which replaces it. Without room for both, the copy goes to disk.
  *
- * The replica of a sole primary does none of that. Its copies go to the redo file (prefix/redo.c).
+ * The replica of a primary does none of that. Its copies go to the redo file (prefix/redo.c).
  *
  * Invariant: a partition has an attempt only in REPAIR_STATE. Whatever names another is dropped.
  */

@@ -8,7 +8,7 @@
  *   3. Repair fetches the primary's copy of each partition, which replaces it (sync/copy.c).
  *   4. Its vectors have shrunk, so it reconnects, like any node that has lost writes.
  *
- * Under a sole primary all copies go through the redo file, so the node never shows partitions of
+ * All copies go through the redo file, so the node never shows partitions of
  * two histories (sync/prefix/).
  *
  * Invariant: a partition is replaced only by a peer's copy for which `saved` has the digest. So
