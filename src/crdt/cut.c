@@ -7,6 +7,7 @@
 #include "bulkhead/store/gate.h"
 #include "copy/receiver.h"
 #include "library_set.h"
+#include "merge/ahead.h"
 #include "merge/drop.h"
 #include "merge/record.h"
 #include "merge/transact.h"
@@ -79,7 +80,9 @@ static enum refusal merge_item(struct replica *r, unsigned type, struct slice it
 
 static enum refusal merge_items(struct replica *r, struct cut_round *round)
 {
+	struct merge_ahead ahead = { .has_types = true };
 	for (struct wire in = wire_of(round->items); in.left > 0;) {
+		merge_look_ahead(&ahead, r, in);
 		const unsigned type = wire_u8(&in);
 		const struct slice item = wire_bytes(&in);
 		if (type == WORKER_PUBLISH)

@@ -100,7 +100,6 @@ struct replica {
 	bool is_reported[BH_PARTITIONS]; /* it knows the partition's vector */
 	bool wants_wake, may_repeat_wake;
 	uint64_t wake_after, woken_ms;
-	uint64_t local_end; /* the backlog has only merged deltas after this position */
 	uint64_t received_ms, stable_ms, incarnation;
 	bool has_peers;
 	uint64_t unsent;       /* backlog position, */

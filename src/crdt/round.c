@@ -200,15 +200,16 @@ void round_stage(struct replica *r, struct wire *in, enum refusal pressure, stru
 
 /* ---- the point ---- */
 
-/* Publishes the messages, and merges the writes one by one, except for the skipped partitions. */
-static void merge_items(struct replica *r, bool is_skipped[BH_PARTITIONS], struct buf *out,
+/* Publishes the messages. Unless the writes have been dealt with, it merges them one by one. */
+static void merge_items(struct replica *r, bool is_merged, struct buf *out,
 			void (*progress)(void *context))
 {
+	bool is_skipped[BH_PARTITIONS] = { 0 };
 	struct round_words *words = &r->sh->page->round;
 	struct wire in = wire_of((struct slice){ staging_area(r), words->bytes });
 	struct merge_ahead ahead = { .has_types = true };
 	while (in.left > 0) {
-		if (!r->config.is_strong)
+		if (!is_merged)
 			merge_look_ahead(&ahead, r, in);
 		unsigned type = wire_u8(&in);
 		struct slice item = wire_bytes(&in);
@@ -218,7 +219,7 @@ static void merge_items(struct replica *r, bool is_skipped[BH_PARTITIONS], struc
 			words->published = words->bytes - in.left;
 			serve_publish_message(r, wire_of(item));
 		}
-		if (type == WORKER_PUBLISH || r->config.is_strong || is_skipped[item.ptr[0]])
+		if (type == WORKER_PUBLISH || is_merged || is_skipped[item.ptr[0]])
 			continue;
 		enum refusal refusal = type == WORKER_DELTAS ? replica_merge_delta(r, item)
 							     : receiver_merge_state(r, item);
@@ -260,10 +261,9 @@ static uint64_t find_participants(const struct replica *r)
 	return (shards & (shards - 1)) != 0 ? shards : 0;
 }
 
-/* Eventual mode: merges the items in one transaction, and sets the partitions that this has dealt
- * with. If it fails where other shards may not, it closes the gate until the next round. */
-static void apply_parts(struct replica *r, bool is_done[BH_PARTITIONS], struct buf *out,
-			void (*progress)(void *context))
+/* Eventual mode: merges the items in one transaction, or returns false without trying. If it fails
+ * where other shards may not, it closes the gate until the next round. */
+static bool apply_parts(struct replica *r, struct buf *out, void (*progress)(void *context))
 {
 	struct shardpage *page = r->sh->page;
 	struct cut_round round = { .items = { staging_area(r), page->round.bytes },
@@ -271,26 +271,22 @@ static void apply_parts(struct replica *r, bool is_done[BH_PARTITIONS], struct b
 				   .progress = progress };
 	if (page->round.loggable != load(&page->round.staged) ||
 	    page->round.logged == load(&page->round.staged))
-		return;
+		return false;
 	(void)round_check(r, &round.key);
 	const enum refusal refusal = cut_apply(r, &round);
-	for (unsigned p = r->first; p < r->end; p++)
-		is_done[p] = true;
 	page->round.closes = refusal != REFUSAL_NONE && round.shards != 0;
 	if (r->is_cut_due)
 		serve_put_refusal(r, round.type, round.partition, refusal, out);
+	return true;
 }
 
 void round_apply(struct replica *r, struct buf *out, void (*progress)(void *context))
 {
 	struct shardpage *page = r->sh->page;
 	struct round_words *words = &page->round;
-	bool is_done[BH_PARTITIONS] = { 0 };
 	if (r->config.is_strong)
 		apply_cut(r, out, progress);
-	else
-		apply_parts(r, is_done, out, progress);
-	merge_items(r, is_done, out, progress);
+	merge_items(r, r->config.is_strong || apply_parts(r, out, progress), out, progress);
 	page->leads = words->leads;
 	gate_set(page, GATE_ROUND, words->closes);
 	if (words->verifies > load(&page->gate.verified))

@@ -40,7 +40,6 @@ void replica_connect(struct replica *r)
 {
 	memset(r->is_reported, 0, sizeof(r->is_reported));
 	r->wants_wake = r->is_cut_due = false;
-	r->local_end = r->sh->page->replica.end;
 	r->libraries_offered = 0;
 	r->unsent = UINT64_MAX;
 	subscribers_reset(r);
@@ -349,7 +348,8 @@ static bool is_wake_due(const struct replica *r)
 	const uint64_t end = r->sh->page->replica.end;
 	if (!r->wants_wake || end <= r->wake_after)
 		return false;
-	return r->local_end > r->wake_after || end - r->wake_after > r->config.backlog_bytes / 8;
+	return r->sh->page->replica.local_end > r->wake_after ||
+	       end - r->wake_after > r->config.backlog_bytes / 8;
 }
 
 void replica_flush(struct replica *r, struct buf *out)

@@ -185,7 +185,9 @@ bool shard_view_scan(struct mesh *m, struct worker_channel *channel, uint64_t *c
 	channel->committed = load_acquire(&channel->page->replica.committed);
 	while ((channel->is_ready || channel->crash.is_stopped) &&
 	       channel->scanned < channel->committed && m->consensus == NULL) {
-		if (!scan_chunk(m, channel, count)) {
+		if (channel_has_only_merged(channel, channel->scanned)) {
+			channel->scanned = channel->committed;
+		} else if (!scan_chunk(m, channel, count)) {
 			channel->wants_poll = true;
 			break;
 		}

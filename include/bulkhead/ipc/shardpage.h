@@ -314,6 +314,9 @@ struct replica_words {
 	/* `end`, `own_end` and shardpage.done between two transactions, stored in this order, and
 	 * before the replies of those transactions are published. */
 	_Atomic uint64_t committed, committed_own, committed_done;
+	/* All records from here on are merged deltas. Stored before `committed`, and not rolled
+	 * back. */
+	_Atomic uint64_t local_end;
 	/* Under a replication factor: scripts' writes outside the partitions of their keys. */
 	_Atomic uint64_t undeclared_writes;
 	_Atomic uint64_t resizes; /* incremented before each change of `size` that keeps records */

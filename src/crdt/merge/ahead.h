@@ -1,4 +1,4 @@
-/* Prefetches the keys of deltas that are about to be merged. Worker, between transactions. */
+/* Prefetches the keys of deltas that are about to be merged. Worker only. */
 #ifndef BULKHEAD_CRDT_MERGE_AHEAD_H
 #define BULKHEAD_CRDT_MERGE_AHEAD_H
 

@@ -318,7 +318,6 @@ static void append_issued(struct replica *r, const struct issued *d, struct wire
 		at = backlog_write(sh, at, (struct slice){ length, len });
 		at = backlog_write(sh, at, op->bytes);
 	}
-	r->local_end = sh->page->replica.end;
 }
 
 /* A flush leaves a partition that has never been written as it is: this node may not be meant to
@@ -333,12 +332,6 @@ static size_t count_idle_flushes(const struct replica *r, const struct tagged *o
 			return 0;
 	}
 	return n;
-}
-
-static void append(struct replica *r, enum backlog_kind kind, struct slice payload)
-{
-	backlog_append(r->sh, kind, payload);
-	r->local_end = r->sh->page->replica.end;
 }
 
 static uint64_t unsent_bytes(const struct replica *r)
@@ -405,14 +398,14 @@ static void prepare(struct shard *sh)
 		for (size_t i = 0; i < records; i++)
 			append_issued(r, &deltas[i], &in);
 	} else {
-		append(r, BACKLOG_OMITTED, (struct slice){ 0 });
+		backlog_append(r->sh, BACKLOG_OMITTED, (struct slice){ 0 });
 		records = 1;
 		bytes = 0;
 	}
 	for (; at < count; at++) {
 		bytes += ops[at].bytes.len;
 		if (backlog_takes(sh, ++records, bytes))
-			append(r, BACKLOG_PUBLISH, ops[at].bytes);
+			backlog_append(r->sh, BACKLOG_PUBLISH, ops[at].bytes);
 	}
 	replica_release(r, 0);
 }
@@ -433,8 +426,8 @@ static void section_begun(struct shard *sh, struct log_point point)
 	const struct round_words *round = &sh->page->round;
 	if (leads_any(r) && !r->config.has_gate &&
 	    !(shardpage_is_in_round(sh->page) && round->logged == round->staged))
-		append(r, BACKLOG_SECTION,
-		       (struct slice){ (const uint8_t *)&point, sizeof(point) });
+		backlog_append(r->sh, BACKLOG_SECTION,
+			       (struct slice){ (const uint8_t *)&point, sizeof(point) });
 }
 
 static void committed(struct shard *sh)
@@ -450,9 +443,9 @@ void record_span(struct replica *r, unsigned partition, const struct span *span)
 	if (!replica_is_plain(r, partition))
 		form_keep_metadata(r);
 	if (backlog_takes(r->sh, 1, delta->len))
-		append(r, BACKLOG_OWN, slice_of_buf(delta));
+		backlog_append(r->sh, BACKLOG_OWN, slice_of_buf(delta));
 	else
-		append(r, BACKLOG_OMITTED, (struct slice){ 0 });
+		backlog_append(r->sh, BACKLOG_OMITTED, (struct slice){ 0 });
 }
 
 void record_merge_epochs(struct replica *r, unsigned partition, uint64_t first_ms)
@@ -472,7 +465,7 @@ void record_end_epoch(struct replica *r, unsigned partition)
 void record_mark(struct replica *r)
 {
 	if (r->marked_tx != r->sh->tx.id)
-		append(r, BACKLOG_MARK, (struct slice){ 0 });
+		backlog_append(r->sh, BACKLOG_MARK, (struct slice){ 0 });
 	r->marked_tx = r->sh->tx.id;
 }
 

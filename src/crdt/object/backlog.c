@@ -182,6 +182,7 @@ void backlog_reset(struct shard *sh, uint64_t bytes)
 	uint64_t begin = load(&words->begin), committed = load(&words->committed);
 	uint64_t end = (begin > committed ? begin : committed) + 1;
 	BH_ASSERT(bytes >= BACKLOG_BYTES_MIN && bytes <= SHARDPAGE_BACKLOG_BYTES);
+	store(&words->local_end, end);
 	store(&words->begin, end);
 	atomic_thread_fence(memory_order_release); /* before the next append overwrites a record */
 	store(&words->size, bytes);
@@ -294,6 +295,8 @@ uint64_t backlog_begin(struct shard *sh, enum backlog_kind kind, uint64_t bytes)
 		__builtin_prefetch((char *)sh->page + SHARDPAGE_BACKLOG_OFFSET + offset + ahead, 1);
 	tx_touch_quiet(sh, &words->end, sizeof(words->end) + sizeof(words->own_end));
 	words->end += head.bytes;
+	if (kind != BACKLOG_MERGED)
+		store(&words->local_end, words->end);
 	if (kind == BACKLOG_OWN || kind == BACKLOG_OMITTED)
 		words->own_end = words->end;
 	if (kind == BACKLOG_OMITTED) {

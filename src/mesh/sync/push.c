@@ -131,6 +131,13 @@ static bool is_at_end(const struct cursor *c, const struct worker_channel *chann
 	return c->position >= end_of(c, channel);
 }
 
+static void move_to(struct cursor *c, uint64_t position)
+{
+	c->position = position;
+	c->live = max_u64(c->live, position);
+	c->published = max_u64(c->published, position);
+}
+
 /* Returns the record at the cursor, or NULL at the end. Of a large delta it has only the head. */
 static const struct backlog_record *peek(struct reader *r)
 {
@@ -139,18 +146,18 @@ static const struct backlog_record *peek(struct reader *r)
 	while (r->head_bytes == 0) {
 		if (is_at_end(c, channel))
 			return NULL;
-		if (backlog_next(&r->rest, &r->head) ||
-		    channel_read_backlog(channel, c->position, WHOLE_FRAME_BYTES_MAX, &r->head,
-					 &r->rest)) {
+		if (c->replay_end == 0 && channel_has_only_merged(channel, c->position)) {
+			move_to(c, end_of(c, channel));
+		} else if (backlog_next(&r->rest, &r->head) ||
+			   channel_read_backlog(channel, c->position, WHOLE_FRAME_BYTES_MAX,
+						&r->head, &r->rest)) {
 			r->head_bytes = r->head.bytes;
 		} else {
 			/* Overwritten. Live deltas after a gap are useless: the peer will pull. */
 			uint64_t oldest = load_acquire(&channel->page->replica.begin);
 			bool continues = c->replay_end != 0 && oldest > c->position;
 			c->has_skipped = true;
-			c->position = continues ? oldest : channel->committed;
-			c->live = max_u64(c->live, c->position);
-			c->published = max_u64(c->published, c->position);
+			move_to(c, continues ? oldest : channel->committed);
 		}
 	}
 	return &r->head;
@@ -336,9 +343,7 @@ static void take(struct batch *b, struct reader *r)
 	if (sends)
 		put_record(b, r);
 	c->has_skipped |= record->kind == BACKLOG_OMITTED;
-	c->position += r->head_bytes;
-	c->live = max_u64(c->live, c->position);
-	c->published = max_u64(c->published, c->position);
+	move_to(c, c->position + r->head_bytes);
 	c->blocked_us = 0;
 	b->passed += r->head_bytes;
 	r->head_bytes = 0;

@@ -95,6 +95,11 @@ bool channel_waits_for_disk(const struct mesh *m, struct worker_channel *channel
 	       load_acquire(&log->end) - written > SHARDPAGE_LOG_BYTES / WAL_SHARE;
 }
 
+bool channel_has_only_merged(const struct worker_channel *channel, uint64_t position)
+{
+	return position >= load_acquire(&channel->page->replica.local_end);
+}
+
 bool channel_read_backlog(struct worker_channel *channel, uint64_t position,
 			  uint64_t whole_bytes_max, struct backlog_record *ret,
 			  struct wire *ret_rest)

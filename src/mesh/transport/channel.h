@@ -20,6 +20,9 @@ bool channels_have_reported(const struct mesh *m);
 bool channels_have_answered(struct mesh *m, uint64_t since_us);
 /* Returns true while the worker's disk is too far behind for more pieces of a state sync. */
 bool channel_waits_for_disk(const struct mesh *m, struct worker_channel *channel);
+/* Returns true if the backlog has only merged deltas between that position and `committed`. Only a
+ * replay needs those, so a replica does not read its backlog. */
+bool channel_has_only_merged(const struct worker_channel *channel, uint64_t position);
 /* Reads a backlog record, and some later ones for backlog_next(), into the channel's `chunk`. Of
  * a delta above `whole_bytes_max` it reads only the head. Returns false if there is no record. */
 bool channel_read_backlog(struct worker_channel *channel, uint64_t position,

@@ -60,6 +60,10 @@ static void read_rest(struct shard_sections *s, struct worker_channel *channel)
 	struct backlog_record record;
 	struct wire rest;
 	while (s->read < channel->committed) {
+		if (channel_has_only_merged(channel, s->read)) {
+			s->read = channel->committed;
+			return;
+		}
 		if (!channel_read_backlog(channel, s->read, CHUNK_BYTES, &record, &rest)) {
 			fifo_free(&s->list);
 			s->frame_position = s->read = channel->committed;
