@@ -24,6 +24,7 @@ void mesh_trim(struct mesh *m)
 		struct peer_link *l = m->link[i];
 		trim_stream(l->stream);
 		scratch_shrink(link_out(l), CHUNK_BYTES);
+		scratch_shrink(&l->push.unsent, CHUNK_BYTES);
 		scratch_shrink(&l->transfer.chunks.buf, CHUNK_BYTES);
 		if (l->cuts != NULL)
 			scratch_shrink(&l->cuts->queue.buf, CHUNK_BYTES);

@@ -45,7 +45,7 @@ static void shorten(struct held *h, struct buf *items, size_t len)
 	BH_ASSERT(len <= items->len && items->len <= h->bytes);
 	h->bytes -= items->len - len;
 	items->len = len;
-	if (len == 0 && items->cap > 2 * WINDOW_BYTES)
+	if (len == 0 && items->cap > OUTPUT_BYTES_MAX)
 		buf_free(items);
 	if (h->bytes > 0)
 		return;

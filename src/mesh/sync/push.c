@@ -577,7 +577,7 @@ static void end_batch(struct batch *b, size_t empty_len)
 		return;
 	buf_append(b->out, push->unsent.data, push->unsent.len);
 	buf_clear(&push->unsent);
-	scratch_shrink(&push->unsent, WINDOW_BYTES);
+	scratch_shrink(&push->unsent, OUTPUT_BYTES_MAX);
 	if (b->marks_parts && !is_at_cut && (has_skipped || b->out->len > empty_len)) {
 		wire_put_u8(b->out, PEER_ITEM_DISORDER);
 		wire_put_bytes(b->out, (struct slice){ 0 });

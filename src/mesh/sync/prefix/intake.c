@@ -53,19 +53,19 @@ static bool can_start_round(const struct mesh *m)
 	       m->integrity.state == DATA_WHOLE;
 }
 
-static bool is_full(const struct mesh *m, unsigned shard)
+static bool is_full(const struct mesh *m)
 {
 	if (m->redo.is_open)
 		return redo_is_behind(&m->redo);
-	if (m->round.stage != ROUND_IDLE)
-		return m->held.items[shard].len >= WINDOW_BYTES;
-	return m->held.bytes > memory_share(m, POOL_CAUSAL_PENDING);
+	const uint64_t limit = memory_share(m, POOL_CAUSAL_PENDING);
+	/* What only waits for a round must not overflow into the redo file. */
+	return m->held.bytes > (m->round.stage == ROUND_IDLE ? limit : limit / 8);
 }
 
 /* Feeding stops while the items only wait for the workers or the disk. */
 static void limit_feeding(struct mesh *m, struct worker_channel *channel)
 {
-	const bool stops = is_full(m, channel->shard);
+	const bool stops = is_full(m);
 	if (!stops && channel->deferred_bytes != 0)
 		wake_in(m, 0);
 	channel->deferred_bytes = stops ? WINDOW_BYTES : 0;
