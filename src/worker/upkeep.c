@@ -101,6 +101,32 @@ static void return_memory(struct worker *w)
 	claim_tick(w);
 }
 
+static void return_idle_memory(struct worker *w)
+{
+	if (mem_peak() >= mem_used() + IDLE_KEEP_BYTES)
+		mem_trim();
+	BH_ASSERT(!w->shard.tx.is_open);
+	(void)region_punch(w->page, SHARDPAGE_UNDO_OFFSET + IDLE_KEEP_BYTES,
+			   TX_UNDO_KEEP_BYTES - IDLE_KEEP_BYTES);
+}
+
+/* A member's tick never stops, so a member counts as idle once its writes have paused. */
+static void look_at_idle_member(struct worker *w, unsigned ms)
+{
+	struct replication *r = &w->replication;
+	const bool was_idle = r->quiet_ms >= TICKER_IDLE_MS;
+	const bool is_quiet =
+		r->quiet_end == w->page->replica.end && !shardpage_is_in_round(w->page);
+	r->quiet_end = w->page->replica.end;
+	r->quiet_ms = is_quiet ? r->quiet_ms + ms : 0;
+	if (r->replica == NULL || was_idle || r->quiet_ms < TICKER_IDLE_MS)
+		return;
+	scratch_shrink(&r->in, IDLE_KEEP_BYTES);
+	scratch_shrink(&r->out, IDLE_KEEP_BYTES);
+	(void)region_punch(w->page, SHARDPAGE_STAGING_OFFSET, SHARDPAGE_STAGING_BYTES);
+	return_idle_memory(w);
+}
+
 static void count_time_over_maxmemory(struct worker *w, unsigned ms)
 {
 	struct shard_stats *st = &w->page->stats;
@@ -141,6 +167,7 @@ static void tick(void *arg)
 	scheduling_tick();
 	w->replication.needs_maintenance = true;
 	return_memory(w);
+	look_at_idle_member(w, elapsed);
 	look_at_lost_memory(w);
 }
 
@@ -166,11 +193,7 @@ static bool prepare_idle(void *arg)
 	    !expire_skip(&w->shard, (unsigned)w->settings.active_expire_effort,
 			 (unsigned)w->settings.hz - 1, clock_real_ms() + TICKER_IDLE_MS))
 		return false;
-	if (mem_peak() >= mem_used() + IDLE_KEEP_BYTES)
-		mem_trim();
-	BH_ASSERT(!w->shard.tx.is_open);
-	(void)region_punch(w->page, SHARDPAGE_UNDO_OFFSET + IDLE_KEEP_BYTES,
-			   TX_UNDO_KEEP_BYTES - IDLE_KEEP_BYTES);
+	return_idle_memory(w);
 	return true;
 }
 
