@@ -120,13 +120,28 @@ def test_a_replay_reaches_a_primary_that_needs_tls_and_a_password(make_mesh, tmp
     assert primary.redis.info("stats")["tls_handshakes"] > 0
 
 
-def test_unrelated_writes_of_two_shards_are_separate_transactions(make_mesh):
-    """Their stamps are equal, since the shards' clocks run alike."""
+def test_writes_of_two_shards_are_separate_transactions_in_their_order(make_mesh):
+    """Their stamps are equal, since the shards' clocks run alike, and so do not show their order."""
     f = Failover(make_mesh, shards=(2, 2))
-    writes = [("SET", key, 1) for pair in zip(f.old.keys_on(0, 20), f.old.keys_on(1, 20)) for key in pair]
+    writes = [("SET", key, 1) for pair in zip(f.old.keys_on(1, 20), f.old.keys_on(0, 20)) for key in pair]
     run(f.old, *writes)
     f.heal()
-    assert sorted(saved(f.old)) == sorted([f"SET {key} 1"] for _, key, _ in writes)
+    assert saved(f.old) == [[f"SET {key} 1"] for _, key, _ in writes]
+
+
+def test_no_write_of_a_pipeline_is_replayed_before_an_earlier_one(make_mesh):
+    f = Failover(make_mesh, shards=(3, 3))
+    keys = [key for prefix in "abcd" for row in zip(*(f.old.keys_on(shard, 10, prefix) for shard in (2, 1, 0))) for key in row]
+    with connection(f.old.port) as link:
+        for first in range(0, len(keys), 20):
+            link.send_packed_command(link.pack_commands([("SET", key, 1) for key in keys[first:first + 20]]))
+            assert [link.read_response() for _ in range(20)] == ["OK"] * 20
+    f.heal()
+    done = []
+    for transaction in saved(f.old):
+        done += transaction
+        assert set(done) == {f"SET {key} 1" for key in keys[:len(done)]}
+    assert len(done) == len(keys)
 
 
 def test_nothing_is_dropped_before_the_links_are_durable(make_mesh):

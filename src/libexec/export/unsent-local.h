@@ -8,6 +8,7 @@
 #define BULKHEAD_LIBEXEC_EXPORT_UNSENT_LOCAL_H
 
 #include "bulkhead/crdt/wire.h"
+#include "bulkhead/log/cut.h"
 #include "bulkhead/store/effect.h"
 #include "bulkhead/store/entry.h"
 
@@ -28,8 +29,10 @@ void commands_of_select(unsigned db, struct buf *out);
 
 /* One shard's part of a transaction. Its commands follow it. */
 struct unsent_part {
+	struct log_point cut;   /* the earliest one that includes it */
+	struct log_point point; /* of its section */
 	uint64_t stamp;
-	uint64_t key, shards; /* as in struct wal_view */
+	uint64_t key, shards; /* of its cross-shard operation, or as in struct wal_view */
 	uint64_t bytes;
 	uint32_t first_db, last_db;
 	bool is_whole; /* a frame that this node's clients wrote on one shard */

@@ -76,6 +76,9 @@ struct scan {
 	struct buf moves;  /* each KEY_MOVE of the first pass, followed by its length as a size_t */
 	struct copy *copy; /* of their values; NULL if there are none */
 
+	struct log_point point;           /* of the current section */
+	uint64_t batch_key, batch_shards; /* no shards: the frames are in no batch */
+	struct buf offsets; /* of this shard's parts in request.parts, each a size_t */
 	struct unsent_part part;
 	size_t part_at; /* in request.parts */
 	struct tracked_key *changed;
@@ -298,7 +301,9 @@ static void defer_keys_of_checkpoint(struct scan *s)
 
 static void part_begin(struct scan *s, uint64_t key, uint64_t shards)
 {
-	s->part = (struct unsent_part){ .key = key, .shards = shards };
+	s->part = (struct unsent_part){
+		.cut = s->point, .point = s->point, .key = key, .shards = shards
+	};
 	s->part_at = request.parts.len;
 	buf_append(&request.parts, &s->part, sizeof(s->part));
 }
@@ -323,6 +328,27 @@ static void part_end(struct scan *s)
 	memcpy(request.parts.data + s->part_at, &s->part, sizeof(s->part));
 	if (s->part.bytes == 0)
 		request.parts.len = s->part_at;
+	else
+		buf_append(&s->offsets, &s->part_at, sizeof(s->part_at));
+}
+
+/* The cut at a section's point includes all earlier sections, also those with a higher point. */
+static void begin_section(struct scan *s, const struct wal_opening *opening)
+{
+	s->point = opening->point;
+	if (opening->batch_shards != 0) {
+		s->batch_key = opening->point.key;
+		s->batch_shards = opening->batch_shards;
+	}
+	for (size_t end = s->offsets.len, at; end > 0; end -= sizeof(at)) {
+		struct unsent_part part;
+		memcpy(&at, s->offsets.data + end - sizeof(at), sizeof(at));
+		memcpy(&part, request.parts.data + at, sizeof(part));
+		if (!wal_point_is_below(s->point, part.cut))
+			return;
+		part.cut = s->point;
+		memcpy(request.parts.data + at, &part, sizeof(part));
+	}
 }
 
 /* Returns false, and only names the key, if the value takes more than `bytes_max`. */
@@ -434,7 +460,14 @@ static bool translate_frame(void *arg, const struct wal_view *frame)
 	struct scan *s = arg;
 	const struct partition *with_span = find_unsent_span(frame);
 	struct wire in = effects_of(frame);
-	part_begin(s, frame->key, frame->shards);
+	if (frame->has_opening)
+		begin_section(s, &frame->opening);
+	if (frame->shards != 0)
+		s->batch_shards = 0;
+	if (s->batch_shards != 0)
+		part_begin(s, s->batch_key, s->batch_shards);
+	else
+		part_begin(s, frame->key, frame->shards);
 	for (struct effect e; next_effect(&in, &e);) {
 		if (e.kind == EFFECT_MEMBERSHIP)
 			s->node_id = (unsigned)e.count;
@@ -450,13 +483,14 @@ static bool translate_frame(void *arg, const struct wal_view *frame)
 	for (; s->changed != NULL; s->changed = s->changed->next_changed)
 		s->changed->form = put_value(s, s->changed, SMALL_VALUE_BYTES) ? AS_COMMANDS
 									       : AS_DEFERRED_VALUE;
-	s->part.is_whole = frame->shards == 0 && stamp_node(s->part.stamp) == s->node_id;
+	s->part.is_whole = s->part.shards == 0 && stamp_node(s->part.stamp) == s->node_id;
 	part_end(s);
 	return true;
 }
 
 static void put_deferred(struct scan *s)
 {
+	s->point = (struct log_point){ UINT64_MAX, UINT64_MAX };
 	for (const struct tracked_key *t = s->tracked; t != NULL; t = t->next) {
 		if (t->form != AS_DEFERRED_VALUE)
 			continue;
@@ -489,6 +523,7 @@ static void export_shard(const struct source *source)
 		copy_end(&copy);
 	for (struct tracked_key *t; (t = s.tracked) != NULL; mem_free(t))
 		s.tracked = t->next;
+	buf_free(&s.offsets);
 	mem_free(s.buckets);
 }
 

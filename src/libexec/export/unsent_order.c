@@ -1,8 +1,10 @@
-/* Merges the shards' parts by their stamps. The parts of a cross-shard transaction have the same
- * key (log/frame.h), and keys rise in every WAL. On a replica, which got a transaction partition by
- * partition, its parts have the same stamp. So have the values that stand for one in a checkpoint.
+/* Merges the shards' parts in the order of the cuts (log/cut.h), or by their stamps where the WAL
+ * has no sections. The parts of a cross-shard operation have the same key (log/frame.h), and keys
+ * rise in every WAL. A batch of a pipeline counts as one transaction, because the WAL does not show
+ * the order within it. On a replica that got a transaction partition by partition, its parts have
+ * the same stamp. So have the values that stand for one in a checkpoint.
  *
- * Invariant: each shard's parts keep their order.
+ * Invariant: each shard's parts keep their order, and no write comes before one that precedes it.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -52,12 +54,21 @@ static bool must_wait(const struct merger *m, const struct unsent_part *part)
 	return false;
 }
 
+static bool is_older(const struct unsent_part *a, const struct unsent_part *b)
+{
+	if (wal_point_is_below(a->cut, b->cut) || wal_point_is_below(b->cut, a->cut))
+		return wal_point_is_below(a->cut, b->cut);
+	if (wal_point_is_below(a->point, b->point) || wal_point_is_below(b->point, a->point))
+		return wal_point_is_below(a->point, b->point);
+	return a->stamp < b->stamp;
+}
+
 /* Returns NULL at the end: the part with the lowest key never waits. */
 static struct queue *find_oldest(struct merger *m)
 {
 	struct queue *oldest = NULL;
 	for (struct queue *q = m->queue; q < m->queue + m->shards; q++) {
-		if (!is_empty(q) && (oldest == NULL || q->first.stamp < oldest->first.stamp) &&
+		if (!is_empty(q) && (oldest == NULL || is_older(&q->first, &oldest->first)) &&
 		    !must_wait(m, &q->first))
 			oldest = q;
 	}
