@@ -1,8 +1,8 @@
 /* Builds the status table for operators. It only reads the state. */
 #include <stdio.h>
 
-#include "consensus/describe.h"
 #include "catch_up.h"
+#include "consensus/describe.h"
 #include "membership/members.h"
 #include "membership/reach.h"
 #include "offsets.h"
@@ -11,6 +11,7 @@
 #include "state/lookup.h"
 #include "state/mesh.h"
 #include "sync/causal/gate.h"
+#include "sync/diverged/terms.h"
 #include "sync/repair.h"
 #include "transport/flow.h"
 #include "util/printable.h"
@@ -41,9 +42,11 @@ static void describe_link(const struct mesh *m, const struct peer_link *l,
 	if (row->lag_ms >= LAG_NOTED_MS)
 		flow_describe(m, l, row->lag_cause);
 	const struct partset awaited = partset_without(l->report.behind, &m->paused);
-	PARTSET_EACH (p, &awaited)
-		row->behind_ms =
-			max_u64(row->behind_ms, elapsed_us(m, l->report.target[p].since_us) / 1000);
+	PARTSET_EACH (p, &awaited) {
+		const uint64_t behind_ms = elapsed_us(m, l->report.target[p].since_us) / 1000;
+		if (!terms_peer_has_diverged(m, l, p)) /* those writes will never arrive */
+			row->behind_ms = max_u64(row->behind_ms, behind_ms);
+	}
 	if (l->report.refusal != REFUSAL_NONE || repair_refusal(m, l) != REFUSAL_NONE)
 		row->state = MESH_PEER_PAUSED;
 	else if (row->sync_total > 0 || repair_is_catching_up(m, l) ||
