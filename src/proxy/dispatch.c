@@ -597,8 +597,7 @@ __attribute__((noinline)) static enum dispatch_result await_parts(struct client 
 {
 	struct footprint read = { 0 };
 	each_command(&(struct parsed){ c, call->cmd, call->argc, call->argv }, add_read, &read);
-	const struct partset lacking = partset_common(read.partitions, closed);
-	if (partset_is_empty(&lacking))
+	if (!footprint_reads_any(&read, closed, redirect_topology()))
 		return DISPATCH_NEXT;
 	if (gossippage_refuses_reads(proxy.gossip, proxy.mono_ms))
 		return reject_with(c, call->cmd, ERR_TORN);

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/colocate.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/store/keyspace.h"
@@ -63,11 +64,29 @@ void footprint_add_read(struct footprint *f, const struct command *cmd, uint32_t
 	if (!(cmd->flags & (CMD_READONLY | CMD_SCRIPT)) || (cmd->flags & CMD_LOADING) ||
 	    ((cmd->flags & CMD_INTERNAL) && cmd->id != COMMAND_shard_search_cut))
 		return;
-	if (!(cmd->flags & CMD_SCRIPT) && cmd->where != RUN_PROXY)
+	if (cmd->id == COMMAND_scan || cmd->id == COMMAND_keys || cmd->id == COMMAND_dbsize ||
+	    cmd->id == COMMAND_randomkey) {
+		f->lists_keys = true;
+		return;
+	}
+	f->has_script |= (cmd->flags & CMD_SCRIPT) != 0;
+	if ((cmd->flags & CMD_SCRIPT) || cmd->where != RUN_PROXY)
 		footprint_add(&own, cmd, argc, argv);
 	if (partset_is_empty(&own.partitions))
 		own.partitions = partset_all();
 	partset_join(&f->partitions, &own.partitions);
+}
+
+bool footprint_reads_any(const struct footprint *f, const struct partset *partitions,
+			 const struct topology *t)
+{
+	struct partset read = f->partitions;
+	if (!cluster_mode(t->settings).has_cluster_protocol && (f->has_script || f->lists_keys))
+		read = partset_all();
+	else if (f->lists_keys)
+		partset_join(&read, &t->primaries);
+	read = partset_common(read, partitions);
+	return !partset_is_empty(&read);
 }
 
 static bool is_served_by(const struct footprint *f, const struct route_node *node)

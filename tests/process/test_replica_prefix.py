@@ -1,4 +1,4 @@
-"""A replica of a sole primary is a prefix of its history, whatever fails."""
+"""A replica of a primary is a prefix of its history, whatever fails."""
 import os
 import re
 import shutil
@@ -8,7 +8,7 @@ import pytest
 
 from harness import await_event, seeded
 from power import Disk
-from support.failover import ask, call, connection, primary_of, try_call
+from support.failover import ask, await_spread, call, connection, owner_of, primary_of, try_call
 from support.health import condition_details
 from support.state_sync import assert_export_fails
 from support.unsent_writes import confirm, converged, files, read, run, values
@@ -109,6 +109,27 @@ def test_a_replica_finishes_a_load_without_its_primary(make_mesh):
 def test_a_replica_in_a_load_is_not_exported(make_mesh, tmp_path):
     replica, _, _ = crash_in_a_load(make_mesh)
     assert_export_fails(replica, tmp_path / "dump.rdb")
+
+
+def test_a_node_serves_its_own_slots_while_it_loads_the_others(make_mesh):
+    mesh = make_mesh([2, 2], writers="primary", cluster_enabled="yes", failover_quorum=1, appendfsync="always",
+                     worker_stall_ms=600000, peer_backlog_size="1mb", down_after_milliseconds=600000)
+    await_spread(mesh)
+    node, peer = mesh
+    own = next(key for key in node.keys_on(0, 20) if owner_of(mesh, key) is node)
+    near, far = (next(key for key in node.keys_on(shard, 20) if owner_of(mesh, key) is peer) for shard in (0, 1))
+    for key in near, far:
+        run(peer, ("SET", key, 0))
+    confirm(peer, 1)
+    os.kill(node.pid("worker", 1), signal.SIGSTOP)
+    os.kill(node.pid("gossip", 0), signal.SIGSTOP)
+    run(peer, *[("SET", near, "x" * 100000)] * 30, ("SET", near, 1), ("SET", far, 1))  # more than the backlog holds
+    os.kill(node.pid("gossip", 0), signal.SIGCONT)
+    await_event("it loads", lambda: "loading the copies" in node.log(), every=0.05)
+    assert call(node, "EVAL", "return redis.call('INCR', KEYS[1])", 1, own) == 1
+    assert set(call(node, "SCAN", 0, "COUNT", 1)[1]) <= {own}
+    assert "LOADING" in str(try_call(node, "EVAL_RO", "return redis.pcall('GET', ARGV[1]).err", 1, own, near))
+    os.kill(node.pid("worker", 1), signal.SIGCONT)
 
 
 def tear(make_mesh):

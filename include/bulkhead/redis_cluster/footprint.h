@@ -10,7 +10,8 @@
 /* Of one command or several. Empty when zeroed. */
 struct footprint {
 	struct partset partitions;
-	unsigned slot; /* of the first key, by which clients route */
+	unsigned slot;               /* of the first key, by which clients route */
+	bool has_script, lists_keys; /* by footprint_add_read() */
 };
 
 /* Adds the command's keys, its shard channels, and every partition in which a SORT pattern may find
@@ -18,9 +19,13 @@ struct footprint {
 void footprint_add(struct footprint *f, const struct command *cmd, uint32_t argc,
 		   const struct arg *argv);
 
-/* The same if the command only reads data. A script, and a command without keys, may read all. */
+/* The same if the command is a script or only reads data. One without keys may read all. */
 void footprint_add_read(struct footprint *f, const struct command *cmd, uint32_t argc,
 			const struct arg *argv);
+/* Returns true if those commands may read any of the partitions. In cluster mode, the keys that a
+ * script has not declared are checked when it uses them, and SCAN lists only this node's slots. */
+bool footprint_reads_any(const struct footprint *f, const struct partset *partitions,
+			 const struct topology *t);
 
 static inline bool footprint_is_served(const struct footprint *f, const struct topology *t)
 {

@@ -237,7 +237,7 @@ bool ownership_may_show_part(const struct exec *x, const struct request_head *he
 	struct partset closed = gossippage_closed(worker->gossip);
 	const bool is_split = head->kind == REQUEST_MULTI && !(head->flags & REQUEST_FENCED);
 	if (is_split && head->order <= worker->gossip->closed.changed_key)
-		closed = partset_all();
+		closed = partset_without(partset_all(), &writable);
 	if (partset_is_empty(&closed))
 		return false;
 	struct footprint read = { 0 };
@@ -245,8 +245,7 @@ bool ownership_may_show_part(const struct exec *x, const struct request_head *he
 		add_transaction(&read, x, footprint_add_read);
 	else
 		footprint_add_read(&read, x->cmd, x->argc, x->argv);
-	closed = partset_common(closed, &read.partitions);
-	return !partset_is_empty(&closed);
+	return footprint_reads_any(&read, &closed, &topology);
 }
 
 /* In strong mode the workers of a node with replica-priority 0 lead while it only passes its cut
@@ -256,6 +255,14 @@ static bool is_interim(void)
 	return cluster_mode(&worker->settings).has_consensus &&
 	       worker->settings.replica_priority == 0 &&
 	       partset_is_empty(&topology.routes.writable);
+}
+
+static bool reads_closed_partition(const struct exec *x)
+{
+	const struct partset closed = gossippage_closed(worker->gossip);
+	struct footprint read = { 0 };
+	footprint_add_read(&read, x->cmd, x->argc, x->argv);
+	return footprint_reads_any(&read, &closed, &topology);
 }
 
 const char *ownership_script_refusal(const struct exec *x)
@@ -268,6 +275,8 @@ const char *ownership_script_refusal(const struct exec *x)
 	footprint_add(&touched, x->cmd, x->argc, x->argv);
 	if (!is_allowed(&touched))
 		return "ERR Script attempted to access a non local key in a cluster node";
+	if (!may_write && reads_closed_partition(x))
+		return ERR_TORN;
 	bool is_declared = x->cmd->where != RUN_ALL &&
 			   partset_includes(&declared.partitions, &touched.partitions);
 	if ((x->cmd->flags & CMD_WRITE) && !is_declared)
