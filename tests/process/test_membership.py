@@ -121,6 +121,18 @@ def test_cross_shard_write_that_ends_during_a_leave_is_not_acknowledged(make_mes
         assert "safe to stop" in leave.result()
 
 
+def test_a_leave_that_interrupts_a_script_undoes_its_writes(make_mesh):
+    a, b = make_mesh([1, 1], worker_stall_ms=600000, busy_reply_threshold=100)
+    script = "redis.call('SET', KEYS[1], 1) repeat redis.call('TIME') until type(redis.pcall('DEL', KEYS[2])) == 'table'"
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        reply = pool.submit(b.client().eval, script, 2, "first", "second")
+        await_event("the script runs", lambda: "has been running for" in b.log(), every=0.02)
+        assert "safe to stop" in b.ctl("cluster", "leave")
+        with pytest.raises(redis.ResponseError, match="(leave|leaving) its cluster"):
+            reply.result()
+    assert a.redis.get("first") is None
+
+
 def test_health_reports_the_writes_of_a_forgotten_node(make_mesh):
     a, forgotten, new = mesh = make_mesh([1, 1, 1], start=False, relayed=True)
     a.start()

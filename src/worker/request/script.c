@@ -204,7 +204,12 @@ static const char *end(void *arg, bool has_written)
 		is_cancelled = false;
 		return ERR_CANCELLED;
 	}
-	return has_written && w->shard.fence.has_primary ? ownership_late_refusal() : NULL;
+	if (!has_written)
+		return NULL;
+	const char *read_only = clockpage_write_refusal(w->clock); /* may have refused the rest */
+	if (read_only != NULL)
+		return read_only;
+	return w->shard.fence.has_primary ? ownership_late_refusal() : NULL;
 }
 
 static void report(void *arg, struct exec *x)

@@ -29,6 +29,7 @@ class Transfers(Application):
         balances = link("MGET", *self.accounts)
         if sum(int(balance or 0) for balance in balances) != 0:
             self.wrong_reads.append(balances)
+            report.log(f"{self.name}: {link.node} shows balances that do not add up to 0")
 
     def clients(self):
         # An MSET would repair the balances after half a transfer, so only some rounds have it.
