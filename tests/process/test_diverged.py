@@ -130,8 +130,8 @@ def test_writes_of_two_shards_are_separate_transactions_in_their_order(make_mesh
 
 
 def test_no_write_of_a_pipeline_is_replayed_before_an_earlier_one(make_mesh):
-    f = Failover(make_mesh, shards=(3, 3))
-    keys = [key for prefix in "abcd" for row in zip(*(f.old.keys_on(shard, 10, prefix) for shard in (2, 1, 0))) for key in row]
+    f = Failover(make_mesh, shards=(4, 4))
+    keys = [key for row in zip(*(f.old.keys_on(shard, 30) for shard in (3, 1, 2, 0))) for key in row]
     with connection(f.old.port) as link:
         for first in range(0, len(keys), 20):
             link.send_packed_command(link.pack_commands([("SET", key, 1) for key in keys[first:first + 20]]))

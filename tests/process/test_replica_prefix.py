@@ -3,6 +3,7 @@ import os
 import re
 import shutil
 import signal
+import time
 
 import pytest
 
@@ -120,7 +121,8 @@ def test_a_node_serves_its_own_slots_while_it_loads_the_others(make_mesh):
     near, far = (next(key for key in node.keys_on(shard, 20) if owner_of(mesh, key) is peer) for shard in (0, 1))
     for key in near, far:
         run(peer, ("SET", key, 0))
-    confirm(peer, 1)
+    time.sleep(2)  # the partitions become plain in rounds, which must not be waiting for the worker
+    assert call(peer, "WAITAOF", 1, 1, 60000) == [1, 1]
     os.kill(node.pid("worker", 1), signal.SIGSTOP)
     os.kill(node.pid("gossip", 0), signal.SIGSTOP)
     run(peer, *[("SET", near, "x" * 100000)] * 30, ("SET", near, 1), ("SET", far, 1))  # more than the backlog holds
