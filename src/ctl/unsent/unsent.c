@@ -296,7 +296,8 @@ static void replay_all(struct job *j)
 	printf("transactions replayed: %" PRIu64 ", remaining: %" PRIu64 "\n", j->replayed,
 	       j->kept);
 	if (j->kept > 0 && !j->overwrites && !j->has_stopped)
-		puts("to run those too, add --overwrite; to delete them, use " WHO " discard");
+		puts("to delete those, use " WHO " discard; to run them too, add --overwrite, with "
+		     "which a SET, RESTORE or DEL above undoes all later writes to its key");
 	if (j->kept > 0 && j->code == 0)
 		j->code = 1;
 }
