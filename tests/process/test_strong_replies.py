@@ -236,7 +236,10 @@ def test_uncommitted_writes_are_replaced(make_mesh):
     successor = primary_of(replicas)
     await_event("the successor writes", lambda: call(successor, "SET", "new", 1) == "OK")
     assert not isinstance(stale(primary, "EXISTS", "void"), int)
-    mesh.heal()
+    with frozen_workers([successor]):  # so that it gets no copy
+        mesh.heal()
+        await_event("health reports its readers", lambda: "reads get LOADING" in primary.ctl("health", check=False).stdout, every=0.1)
+        assert lines(send(primary, ["READONLY"], ["EXISTS", "void"]), 2)[-1].startswith("-LOADING")
     for shards in None, primary.shards + 1:
         if shards:  # the replacement is in its files
             primary.stop()

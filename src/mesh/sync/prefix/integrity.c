@@ -47,6 +47,20 @@ struct partset integrity_unsound(const struct mesh *m)
 	return m->loading.segment.goals.used;
 }
 
+/* Strong mode shows nothing of a shard while it has uncommitted writes. If those are being
+ * replaced, its readers wait for a copy, and not for a majority. */
+static void close_uncommitted(const struct mesh *m, struct partset *closed)
+{
+	const struct replacement *r = &m->consensus->log.replacement;
+	if (partset_is_empty(&r->due) && partset_is_empty(&r->filed))
+		return;
+	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
+		const struct worker_channel *channel = m->partition[p].channel;
+		if (m->consensus->commit.position[channel->shard] < channel->committed)
+			partset_add(closed, p);
+	}
+}
+
 struct partset mesh_closed_partitions(const struct mesh *m)
 {
 	if (m->catch_up.serves_while_syncing || FAULT_BREAKS("prefix.read"))
@@ -54,6 +68,8 @@ struct partset mesh_closed_partitions(const struct mesh *m)
 	struct partset closed = integrity_unsound(m);
 	partset_join(&closed, &m->divergence.partitions);
 	partset_join(&closed, &m->redo.segment.replaced.used);
+	if (m->consensus != NULL)
+		close_uncommitted(m, &closed);
 	return closed;
 }
 
