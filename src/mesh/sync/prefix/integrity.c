@@ -99,9 +99,8 @@ void integrity_note_leading(struct mesh *m)
 {
 	if (m->integrity.state != DATA_TORN)
 		return;
-	events_log(
-		m, true,
-		"this node is the primary, and may lack writes that came before others that it "
+	events_log(m, true,
+		   "this node is the primary, and may lack writes that came before others that it "
 		   "has");
 	m->integrity.lost_us = m->now.mono_us;
 	integrity_set(m, DATA_WHOLE);
