@@ -53,7 +53,7 @@ static void setup(void)
 
 static const char *redirection(unsigned slot, unsigned partitions, const struct caller *caller)
 {
-	const struct footprint f = { set_of(partitions), slot };
+	const struct footprint f = { .partitions = set_of(partitions), .slot = slot };
 	return footprint_is_served(&f, &topology) ? "here"
 						  : footprint_redirection(&f, &topology, caller);
 }
