@@ -461,7 +461,7 @@ START_TEST(test_prefix_a_restart_does_not_hide_half_a_load)
 END_TEST
 
 /* The new node has later writes than the other replica in one partition, and none in another. */
-START_TEST(test_prefix_a_new_replica_writes_no_file_and_delays_no_failover)
+static void fail_beside_a_new_replica(bool restarts)
 {
 	start(3, SMALL_BACKLOG_BYTES);
 	struct node *third = &sim.node[3 - primary->index - replica->index];
@@ -478,12 +478,20 @@ START_TEST(test_prefix_a_new_replica_writes_no_file_and_delays_no_failover)
 	ck_assert(node_has(replica, write) && !node_has(third, write) && is_closed());
 	ck_assert_uint_eq(file_redo_bytes(replica), 0);
 	disk_power_off(primary, LOSE_NOTHING, 60 * SECOND);
+	if (restarts)
+		node_kill_gossip(replica, 10 * MS);
 	require_successor();
 	ck_assert_ptr_eq(primary_of(0), third);
 	set_pressure(replica, false);
 	sim_run(10 * SECOND);
 	ck_assert(!node_has(replica, write) && node_has(replica, write - 1) && !is_closed());
 	sim_heal_and_finish();
+}
+
+START_TEST(test_prefix_a_new_replica_writes_no_file_and_delays_no_failover)
+{
+	fail_beside_a_new_replica(false);
+	fail_beside_a_new_replica(true);
 }
 END_TEST
 

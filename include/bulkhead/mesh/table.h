@@ -78,6 +78,7 @@ struct member_table {
 	struct partset dropped; /* by an earlier release, and not back yet (mesh/catch_up.c) */
 	struct partset lost; /* with damaged files, until they are copied (mesh/shard_repair.c) */
 	enum data_state data_state;
+	bool was_empty; /* when it became torn, and it has acknowledged no write since */
 	struct rule_change rule_change;
 	struct pins pins;
 	struct writers_mode writers;

@@ -189,6 +189,7 @@ void member_file_restore(const struct node *node, uint64_t cluster_id)
 	table->cluster_id = cluster_id;
 	table->dropped = table->lost = (struct partset){ 0 };
 	table->data_state = DATA_WHOLE;
+	table->was_empty = false;
 	table->rule_change = (struct rule_change){ 0 };
 	table->vote_state = (struct vote_state){ 0 };
 	memset(table->primary, 0, sizeof(table->primary));

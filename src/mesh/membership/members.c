@@ -189,6 +189,7 @@ void members_open(struct mesh *m, const struct member_table *saved)
 	ms->table.dropped = saved->dropped;
 	ms->table.lost = saved->lost;
 	ms->table.data_state = saved->data_state;
+	ms->table.was_empty = saved->was_empty;
 	ms->table.rule_change = saved->rule_change;
 	for (unsigned i = 0; i < saved->rows; i++)
 		store_row(m, &saved->row[i], false);

@@ -297,6 +297,8 @@ static void unfinished_work_encode(const struct member_table *ms, struct buf *ou
 		partitions_encode("torn ", &all, out);
 	else if (ms->data_state == DATA_LOADING)
 		buf_append_str(out, "loading .\n");
+	if (ms->data_state == DATA_TORN && ms->was_empty)
+		buf_append_str(out, "was-empty .\n");
 	if (ms->rule_change.rule_hash != 0)
 		buf_printf(out, "rule-change %u %d .\n", ms->rule_change.rule_hash,
 			   ms->rule_change.refuses_writes);
@@ -312,6 +314,7 @@ static void unfinished_work_decode(struct wire *in, struct member_table *ret)
 		ret->data_state = DATA_TORN;
 	else if (skip(in, "loading .\n"))
 		ret->data_state = DATA_LOADING;
+	ret->was_empty = ret->data_state == DATA_TORN && skip(in, "was-empty .\n");
 	if (skip(in, "rule-change ")) {
 		ret->rule_change.rule_hash = (uint32_t)read_number(in, 1, UINT32_MAX);
 		ret->rule_change.refuses_writes = read_number(in, 0, 1) != 0;

@@ -113,7 +113,7 @@ struct integrity {
 	enum data_state state;    /* the member table says WHOLE only later */
 	uint64_t members_version; /* from which it does */
 	bool is_mending;          /* the workers have been sent a cut */
-	bool was_empty;           /* when it became torn */
+	uint64_t ack_version;     /* the one that has cleared `was_empty` */
 	bool has_lsn;
 	uint64_t lsn[BH_SHARDS_MAX]; /* at which it became whole */
 	uint64_t lost_us;            /* when it last began to lead although it was torn; or 0 */

@@ -14,6 +14,7 @@
 
 #include "state/causal.h"
 #include "sync/diverged/divergence.h"
+#include "sync/prefix/integrity.h"
 #include "transport/durable.h"
 #include "util/containers.h"
 
@@ -74,7 +75,7 @@ static void send_acks(const struct mesh *m, struct peer_link *l)
 {
 	struct buf *out = link_out(l);
 	size_t begin = 0;
-	if (m->integrity.state != DATA_WHOLE && !FAULT_BREAKS("prefix.ack"))
+	if (!integrity_may_acknowledge(m) && !FAULT_BREAKS("prefix.ack"))
 		return;
 	PARTSET_EACH (p, &l->ack.changed) {
 		if (divergence_has(&m->divergence, p))

@@ -94,7 +94,7 @@ void report_send(struct mesh *m, struct peer_link *l)
 		wire_put_u64(out, channel->membership_hash);
 	}
 	/* A node that was empty and is torn has nothing for which an election should wait. */
-	if (!m->integrity.was_empty) {
+	if (!m->members.table.was_empty) {
 		PARTSET_EACH (p, &l->report.changed) {
 			wire_put_u8(out, p);
 			wire_put_vector(out, stored_get(&m->partition[p].applied));

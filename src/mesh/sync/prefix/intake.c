@@ -227,7 +227,7 @@ bool intake_prepare_copy(struct mesh *m)
 		return redo_open(m);
 	if (m->round.stage == ROUND_IDLE) {
 		tear(m);
-		m->integrity.was_empty = !has_data(m);
+		m->members.table.was_empty = !has_data(m);
 	}
 	return false;
 }
@@ -318,7 +318,7 @@ void intake_on_answer(struct mesh *m, unsigned shard, uint64_t round)
 	if (!rounds_note_answer(&m->round, shard, round) || m->round.stage != ROUND_IDLE)
 		return;
 	m->intake.in_round = (struct partset){ 0 };
-	if (m->integrity.is_mending && !m->integrity.was_empty)
+	if (m->integrity.is_mending && !m->members.table.was_empty)
 		events_log(m, false, "this node's data is consistent again");
 	if (m->integrity.is_mending)
 		integrity_set(m, DATA_WHOLE);

@@ -21,7 +21,10 @@ void integrity_set(struct mesh *m, enum data_state state)
 {
 	struct integrity *own = &m->integrity;
 	own->state = state;
-	own->is_mending = own->was_empty = own->has_lsn = false;
+	own->is_mending = own->has_lsn = false;
+	if (m->members.table.was_empty)
+		own->ack_version = ++m->members.version;
+	m->members.table.was_empty = false;
 	if (state == DATA_WHOLE || state == m->members.table.data_state ||
 	    FAULT_BREAKS("prefix.restart"))
 		return;
@@ -32,6 +35,12 @@ void integrity_set(struct mesh *m, enum data_state state)
 bool integrity_is_recorded(const struct mesh *m)
 {
 	return !m->members.is_stored || m->members.saved_version >= m->integrity.members_version;
+}
+
+bool integrity_may_acknowledge(const struct mesh *m)
+{
+	return m->integrity.state == DATA_WHOLE &&
+	       (!m->members.is_stored || m->members.saved_version >= m->integrity.ack_version);
 }
 
 bool integrity_blocks(const struct mesh *m, unsigned p)

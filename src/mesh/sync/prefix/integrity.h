@@ -6,6 +6,8 @@
 void integrity_set(struct mesh *m, enum data_state state);
 /* Returns false while the member file lacks the last change of the member table. */
 bool integrity_is_recorded(const struct mesh *m);
+/* No election waits for a node whose member file says that it was empty, so that must go first. */
+bool integrity_may_acknowledge(const struct mesh *m);
 /* Returns true while no write may reach a worker, and none is held. */
 bool integrity_blocks(const struct mesh *m, unsigned p);
 /* Returns the partitions whose data may not be that of the node's vectors, or of a cut. */
