@@ -179,7 +179,7 @@ enum worker_message {
 };
 
 enum poll_flag {
-	POLL_EXPECTS_STUBS = 1,    /* otherwise the pieces so far are of no more use */
+	POLL_EXPECTS_STUBS = 1, /* otherwise the pieces so far are of no more use */
 };
 
 enum refusal {
