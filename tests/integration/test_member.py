@@ -229,10 +229,11 @@ def test_released_data_becomes_the_first_member(tmp_path, own_nodes):
     unpack("wal", tmp_path / "member0")
     own_nodes += members.make_pair(tmp_path, shards=(3, 2))
     first, second = own_nodes
+    second.start()
     first.start()
     assert contents(first) == expected
     assert libraries(first) == ["logged", "saved"]
-    second.start()
+    await_event("it has restarted with the colocate rule of that data", lambda: "connected to node 1" in second.log())
     cluster.await_equal(own_nodes)
 
     # Its dots survive a checkpoint: what the peer deletes meanwhile does not return.

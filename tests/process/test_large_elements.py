@@ -280,7 +280,8 @@ def test_a_running_checkpoint_follows_the_copy(make_mesh):
     lower_limit(node)
     node.redis.config_set("checkpoint-rate", "20kb")
     node.redis.bgrewriteaof()
-    await_event("the checkpoint has a file", lambda: list(node.directory.glob("wal/*/checkpoint.new")))
+    await_event("the checkpoint has reached the string", lambda: node.redis.info("persistence")["current_save_perc"] > 0, every=0.05)
+    node.redis.config_set("checkpoint-rate", 1)  # a step that is due during the copy would grow with it, and finish the string
     with within_limit(node):
         write_unsent(source, "RPUSH", "q", "x" * ELEMENT)
         await_copy(source, node)
