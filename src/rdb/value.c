@@ -60,6 +60,11 @@ unsigned rdb_value_version(const struct entry *e)
 	return type->version != NULL ? type->version(e) : RDB_VERSION_WRITTEN;
 }
 
+bool rdb_payload_is_collection(const uint8_t *payload, size_t len)
+{
+	return len > 0 && payload[0] != RDB_STRING && payload[0] != RDB_MODULE_2;
+}
+
 void rdb_payload_write(struct buf *out, const struct entry *e)
 {
 	rdb_value_write(out, e);

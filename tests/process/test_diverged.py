@@ -76,7 +76,9 @@ def test_a_replay_repeats_the_writes_of_each_type(make_mesh, way):
         f.restart_old()
     f.heal()
     assert visible(f.old) == before
-    assert replay(f.old, "--overwrite") == 0 and not list(f.old.directory.glob("unsent/[!.]*"))
+    assert replay(f.old, "--overwrite") == 1
+    run(f.new, ("DEL", "list"))  # the WAL has positions for LINSERT, so the file has the list's whole value
+    assert replay(f.old) == 0 and not list(f.old.directory.glob("unsent/[!.]*"))
     assert visible(f.new) == after and call(f.new, "XPENDING", "stream", "g")[0] == 2
     assert call(f.new, "PFCOUNT", "counts") == 3
 
@@ -93,6 +95,19 @@ def test_the_links_stay_if_a_checkpoint_has_unsent_writes(make_mesh, tmp_path):
     assert replay(f.old) == 1 and call(f.new, "GET", "order") == "paid"
     f.old.ctl("unsent", "discard", "--all")
     assert not links.exists()
+
+
+def test_a_replay_rolls_no_queue_back(make_mesh):
+    f = Failover(make_mesh, ("RPUSH", "queue", "finished"), ("SET", "state", "old"))
+    run(f.old, ("RPUSH", "queue", "unsent"), ("SET", "state", "unsent"))
+    f.old.ctl("checkpoint")
+    run(f.new, ("RPUSH", "queue", "new"), ("LPOP", "queue"))
+    f.heal()
+    assert replay(f.old, "--overwrite") == 1
+    assert call(f.new, "LRANGE", "queue", 0, -1) == ["new"] and call(f.new, "GET", "state") == "unsent"
+    run(f.new, ("DEL", "queue"))
+    replay(f.old)
+    assert call(f.new, "LRANGE", "queue", 0, -1) == ["finished", "unsent"]
 
 
 def test_a_file_that_was_cut_short_runs_no_part_of_a_transaction(make_cluster, tmp_path):

@@ -40,6 +40,8 @@ unsigned rdb_value_version(const struct entry *e);
 
 /* Writes the payload of DUMP to the empty `out`: the value, that version and a checksum. */
 void rdb_payload_write(struct buf *out, const struct entry *e);
+/* Returns true for the payload of a list, set, sorted set, hash or stream. */
+bool rdb_payload_is_collection(const uint8_t *payload, size_t len);
 
 /* Where a value is read to. */
 struct rdb_target {

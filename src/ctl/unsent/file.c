@@ -12,6 +12,7 @@
 #include "bulkhead/base/num.h"
 #include "bulkhead/command/table.h"
 #include "bulkhead/ipc/unsent.h"
+#include "bulkhead/rdb/rdb.h"
 #include "bulkhead/resp/writer.h"
 #include "unsent/unsent-local.h"
 
@@ -106,6 +107,8 @@ static void add_uses(struct unsent_file *f, uint32_t argc, const struct arg *arg
 	const struct command *cmd = command_find(argc, argv, &is_unknown);
 	struct unsent_use use = { .command = argv[0], .db = db };
 
+	use.restores_collection = argc > 3 && is_word(argv[0], "RESTORE") &&
+				  rdb_payload_is_collection(argv[3].ptr, argv[3].len);
 	buf_reserve(&f->keys, argc * sizeof(struct key_ref));
 	struct key_ref *keys = (void *)f->keys.data;
 	const int count = cmd != NULL && !is_unknown && command_arity_ok(cmd, argc)

@@ -2,7 +2,8 @@
  *
  * Unless told to overwrite, it runs a transaction only if none of its keys exists, under WATCH.
  * Keys that this replay has *created* do not count. The keys of a transaction that has not run are
- * *blocked*, since later ones may build on it.
+ * *blocked*, since later ones may build on it. A collection's whole value never overwrites a key,
+ * because a queue would lose its new jobs and get its finished ones back.
  *
  * Invariant: a transaction runs whole or not at all, and the writes to a key run in their order.
  */
@@ -27,6 +28,7 @@ struct key_state {
 	uint64_t db;
 	struct arg name; /* its bytes follow */
 	bool is_created, is_blocked;
+	bool is_foreign; /* at the last check it existed, and was not created by this replay */
 };
 
 struct server {
@@ -277,6 +279,11 @@ static struct slice await_replies(struct client *c)
 	return slice_of_buf(&c->answer);
 }
 
+static bool is_guarded(const struct unsent_use *use)
+{
+	return !replay.overwrites || use->restores_collection;
+}
+
 /* Asks whether each key exists, with two replies for each, or three if it is also watched. */
 static void send_exists(struct client *c, const struct unsent_transaction *t, bool is_check)
 {
@@ -284,7 +291,7 @@ static void send_exists(struct client *c, const struct unsent_transaction *t, bo
 		if (use->key.ptr == NULL)
 			continue;
 		send_select(c, use->db);
-		if (is_check && !replay.overwrites)
+		if (is_check && is_guarded(use))
 			send_command(c, "WATCH", &use->key);
 		send_command(c, "EXISTS", &use->key);
 	}
@@ -337,9 +344,17 @@ static const char *check_keys(const struct unsent_transaction *t)
 		replies = await_replies(c);
 		error = c->failure[0] != '\0' ? c->failure : find_error(replies);
 	} while (error != NULL && redirects++ < REDIRECTS_MAX && follow(error));
-	for (size_t i = 0; i < t->uses && error == NULL && !replay.overwrites; i++) {
-		if (take_exists(&replies) && !state_of(&t->use[i])->is_created)
-			error = "a key exists";
+	for (size_t i = 0; i < t->uses && error == NULL; i++) {
+		struct key_state *k = state_of(&t->use[i]);
+
+		if (k == NULL)
+			continue;
+		k->is_foreign = take_exists(&replies) && !k->is_created;
+		if (k->is_foreign && is_guarded(&t->use[i]))
+			error = replay.overwrites
+					? "it would undo all later writes to a collection; "
+					  "delete that key first if you want that"
+					: "a key exists";
 	}
 	return error;
 }
@@ -362,8 +377,7 @@ static void send_transaction(struct client *c, const struct unsent_transaction *
 		client_put(c, command.ptr, command.len);
 		client_sent(c, ABOUT_FORWARDED, 0, 0, NULL, 0);
 	}
-	if (!replay.overwrites)
-		send_exists(c, t, false);
+	send_exists(c, t, false);
 	if (!is_bare(t))
 		send_command(c, "EXEC", NULL);
 }
@@ -371,14 +385,20 @@ static void send_transaction(struct client *c, const struct unsent_transaction *
 /* A key that the transaction has removed may be created by an application next. */
 static void note_created(const struct unsent_transaction *t, struct slice results)
 {
-	size_t count = 0;
+	size_t count = 0, keys = 0;
 
+	for (size_t i = 0; i < t->uses; i++)
+		keys += t->use[i].key.ptr != NULL;
 	for (struct slice rest = results; take(&rest).len > 0;)
 		count++;
-	for (; count > 2 * t->uses; count--)
+	for (; count > 2 * keys; count--)
 		(void)take(&results);
-	for (size_t i = 0; i < t->uses; i++)
-		state_of(&t->use[i])->is_created = take_exists(&results);
+	for (size_t i = 0; i < t->uses; i++) {
+		struct key_state *k = state_of(&t->use[i]);
+
+		if (k != NULL)
+			k->is_created = take_exists(&results) && !k->is_foreign;
+	}
 }
 
 /* Returns why the transaction has not run, or NULL. Sets *ret_error if a command has failed. */
@@ -402,8 +422,7 @@ static const char *run(const struct unsent_transaction *t, const char **ret_erro
 	    head.value < 0)
 		return "a key has just been written";
 	results = (struct slice){ results.ptr + head.bytes, results.len - head.bytes };
-	if (!replay.overwrites)
-		note_created(t, results);
+	note_created(t, results);
 	*ret_error = find_error(results);
 	return NULL;
 }

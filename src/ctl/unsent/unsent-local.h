@@ -19,6 +19,7 @@
 struct unsent_use {
 	struct arg command, key; /* key.ptr: NULL for none */
 	uint64_t db;
+	bool restores_collection;
 };
 
 struct unsent_transaction {

@@ -30,7 +30,7 @@ static const char usage[] =
 	"  list         show the time and the keys of each transaction\n"
 	"  replay       run each transaction on the primary if none of its keys exists there,\n"
 	"               and remove it from its file; exit with status 1 if some remain\n"
-	"  --overwrite  run it even if its keys exist\n"
+	"  --overwrite  run it even if its keys exist, unless it replaces a whole collection\n"
 	"  discard      delete the writes for good\n"
 	"\n"
 	"NAME is a name that `list` shows; default: all. For list and replay it may also be the\n"
