@@ -366,7 +366,7 @@ static enum dispatch_result run(struct client *c, const struct command *cmd, uin
 		c->waits_for = WAIT_FOR_REPLIES;
 		return DISPATCH_PARK;
 	}
-	const bool awaits_peers = (cmd->traits & TRAIT_DEFINES) && barriers_concern(cmd);
+	const bool awaits_peers = barriers_concern(cmd);
 	if (awaits_peers && proxy.may_redirect && drop_index_deletes_keys(cmd, argc, argv))
 		return drop_route(c, cmd, argc, argv);
 	enum dispatch_result result = route(c, cmd, argc, argv);

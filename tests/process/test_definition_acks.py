@@ -38,6 +38,13 @@ def test_wait_counts_a_peer_once_every_shard_has_the_library(make_mesh, mode):
     assert a.redis.wait(1, 60000) == 1
 
 
+def test_a_replica_has_a_library_when_its_change_replies(make_mesh):
+    a, b = start(make_mesh, [2, 2], writers="primary")
+    for _ in range(20):
+        assert a.redis.execute_command(*LOAD) and b.redis.execute_command("FUNCTION", "LIST") != []
+        assert a.redis.execute_command("FUNCTION", "FLUSH") and b.redis.execute_command("FUNCTION", "LIST") == []
+
+
 def test_wait_covers_an_index_that_a_transaction_creates(make_mesh):
     a, b = start(make_mesh, [2, 2])
     with frozen([b.pid("worker", 0)]):

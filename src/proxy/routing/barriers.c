@@ -66,7 +66,7 @@ void barriers_forget_writes(struct barrier_writes *w)
 void barriers_on_definition(struct pending *p, void *arg)
 {
 	(void)arg;
-	if (!p->client || p->is_silent || p->reply.len == 0 || p->reply.data[0] != '+')
+	if (!p->client || p->is_silent || p->reply.len == 0 || p->reply.data[0] == '-')
 		return;
 	struct held_reply *h = mem_alloc(sizeof(*h));
 	h->pending = pending_defer_reply(p);
@@ -82,8 +82,11 @@ void barriers_on_definition(struct pending *p, void *arg)
 /* In strong mode the reply waits for a majority anyway, and only the primary searches. */
 bool barriers_concern(const struct command *cmd)
 {
-	return proxy.gossip != NULL && !cluster_mode(&proxy.settings).has_consensus &&
-	       ((cmd->acl & ACL_SEARCH) || proxy.shards[0].page->search.index_count > 0);
+	if (proxy.gossip == NULL || cluster_mode(&proxy.settings).has_consensus)
+		return false;
+	if (cmd->traits & TRAIT_DEFINES)
+		return (cmd->acl & ACL_SEARCH) || proxy.shards[0].page->search.index_count > 0;
+	return cmd->parent == COMMAND_function && (cmd->flags & CMD_WRITE);
 }
 
 void barriers_watch_reply(struct client *c, const struct command *cmd,

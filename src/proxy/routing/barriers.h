@@ -1,5 +1,5 @@
 /* Waiting for other members: for their writes (mesh/barrier.h), and until they have an index
- * definition. Members only; nothing blocks. */
+ * definition or a library. Members only; nothing blocks. */
 #ifndef BULKHEAD_PROXY_ROUTING_BARRIERS_H
 #define BULKHEAD_PROXY_ROUTING_BARRIERS_H
 
@@ -21,7 +21,8 @@ bool barriers_peers_have(const struct barrier_writes *w);
 /* `w` may be NULL. */
 void barriers_forget_writes(struct barrier_writes *w);
 
-/* For a command with TRAIT_DEFINES, before it is sent: returns true if its reply must be held. */
+/* Before a command is sent: returns true if it may change an index or a library, and its reply must
+ * be held for that. */
 bool barriers_concern(const struct command *cmd);
 /* The client has just sent that command. Sets the on_done of its pending, which must be or call
  * barriers_on_definition(). */
