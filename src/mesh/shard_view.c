@@ -266,8 +266,11 @@ static void on_vectors(struct mesh *m, struct worker_channel *channel, struct wi
 			break;
 		const struct vector *v = load_filter_vector(&m->loading, p, &reported);
 		if (!channel->is_ready) {
-			is_behind |= !vector_includes(v, stored_get(&m->partition[p].applied)) &&
-				     !replace_is_unfinished(m, p);
+			if (!vector_includes(v, stored_get(&m->partition[p].applied)) &&
+			    !replace_is_unfinished(m, p)) {
+				is_behind = true;
+				intake_note_loss(m, p);
+			}
 			stored_free(&m->partition[p].fed);
 			m->partition[p].own_last = 0;
 			partset_remove(&m->written, p);

@@ -8,6 +8,35 @@
 #include "bulkhead/base/panic.h"
 #include "../unit/test_base.h"
 
+#ifdef BH_FAULT
+#include "../unit/test_child.h"
+#include "sim.h"
+
+/* A scenario that must fail with the complaint once the rule is broken. */
+struct planted_case {
+	const char *rule, *complaint;
+	void (*run)(void);
+};
+
+static const struct planted_case *planted_now;
+
+static inline void run_planted_case(void)
+{
+	sim_plant_bug(planted_now->rule, planted_now->complaint);
+	planted_now->run();
+}
+
+static inline void require_caught(const struct planted_case *cases, size_t n)
+{
+	for (planted_now = cases; planted_now < cases + n; planted_now++) {
+		struct child child = { 0 };
+		child_run(&child, run_planted_case);
+		ck_assert_msg(strstr(child.text, planted_now->complaint) != NULL,
+			      "%s is not caught: %.500s", planted_now->rule, child.text);
+	}
+}
+#endif
+
 /*
  * Like run_tests(), for a table that ends with the test of planted bugs in the fault variant. In
  * the short run that variant runs only this test, because the default variant runs the others

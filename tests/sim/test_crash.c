@@ -358,28 +358,14 @@ END_TEST
 #ifdef BH_FAULT
 #define COMPLAINT "concurrent writes without a failover"
 
-static const struct planted {
-	const char *rule;
-	void (*run)(void);
-} planted[] = {
-	{ "crash.unreported", crash_before_an_fsync },
-	{ "crash.backlog", crash_before_publishing },
-}, *bug;
-
-static void run_with_bug(void)
-{
-	sim_plant_bug(bug->rule, COMPLAINT);
-	bug->run();
-}
+static const struct planted_case planted[] = {
+	{ "crash.unreported", COMPLAINT, crash_before_an_fsync },
+	{ "crash.backlog", COMPLAINT, crash_before_publishing },
+};
 
 START_TEST(test_crash_catches_planted_bugs)
 {
-	for (bug = planted; bug < planted + COUNT_OF(planted); bug++) {
-		struct child child = { 0 };
-		child_run(&child, run_with_bug);
-		ck_assert_msg(strstr(child.text, COMPLAINT) != NULL, "%s is not caught: %.500s",
-			      bug->rule, child.text);
-	}
+	require_caught(planted, COUNT_OF(planted));
 }
 END_TEST
 #endif

@@ -146,6 +146,24 @@ static void read_beside_a_slow_shard(void)
 	sim_heal_and_finish();
 }
 
+START_TEST(test_prefix_a_shard_that_reloads_with_a_loss_shows_no_hole)
+{
+	start(2, 0);
+	for (unsigned i = 0; i < 20; i++)
+		write_pair();
+	watch(20 * MS);
+	network_cut(primary, replica);
+	disk_reload(far_worker(replica), LOSE_TAIL, 10 * MS);
+	sim_run(100 * MS);
+	ck_assert(has_hole(replica));
+	watch(100 * MS);
+	faults_heal();
+	watch(4 * SECOND);
+	ck_assert(has_all() && !is_closed());
+	sim_heal_and_finish();
+}
+END_TEST
+
 static void read_during_a_repair(uint64_t backlog_bytes, uint64_t slow_us)
 {
 	start(2, backlog_bytes);
@@ -514,32 +532,17 @@ START_TEST(test_prefix_a_part_waits_for_a_shard_that_is_down)
 END_TEST
 
 #ifdef BH_FAULT
-static const struct planted {
-	const char *rule, *complaint;
-	void (*run)(void);
-} planted[] = {
+static const struct planted_case planted[] = {
 	{ "held.cut", HOLE, read_during_a_replay },
 	{ "prefix.read", HOLE, read_during_a_copy },
 	{ "prefix.lead", SUCCESSORS_HOLE, restart_without_the_file },
 	{ "prefix.restart", SUCCESSORS_HOLE, restart_with_the_file },
 	{ "prefix.ack", "WAIT counted", wait_for_a_loading_replica },
 };
-static const struct planted *bug;
-
-static void run_with_bug(void)
-{
-	sim_plant_bug(bug->rule, bug->complaint);
-	bug->run();
-}
 
 START_TEST(test_prefix_catches_planted_bugs)
 {
-	for (bug = planted; bug < planted + COUNT_OF(planted); bug++) {
-		struct child child = { 0 };
-		child_run(&child, run_with_bug);
-		ck_assert_msg(strstr(child.text, bug->complaint) != NULL, "%s: %s", bug->rule,
-			      child.text);
-	}
+	require_caught(planted, COUNT_OF(planted));
 }
 END_TEST
 #endif
@@ -548,6 +551,7 @@ int main(void)
 {
 	const struct test_entry tests[] = {
 		TEST_SLOW(test_prefix_a_reader_on_a_replica_sees_no_hole),
+		TEST_SLOW(test_prefix_a_shard_that_reloads_with_a_loss_shows_no_hole),
 		TEST_SLOW(test_prefix_a_busy_shard_without_new_writes_holds_up_no_other),
 		TEST_SLOW(test_prefix_a_replica_whose_shard_refuses_writes_can_still_lead),
 		TEST_SLOW(test_prefix_a_replica_without_disk_space_keeps_its_data),

@@ -8,8 +8,8 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/crdt/term.h"
 #include "bulkhead/store/replicated.h"
-#include "../unit/test_child.h"
 #include "../unit/test_base.h"
+#include "../unit/test_child.h"
 #include "causal.h"
 #include "moves.h"
 #include "primary_cases.h"
@@ -883,10 +883,7 @@ START_TEST(test_primary_has_no_concurrent_writes)
 END_TEST
 
 #ifdef BH_FAULT
-static const struct planted {
-	const char *rule, *complaint;
-	void (*run)(void);
-} planted[] = {
+static const struct planted_case planted[] = {
 	{ "primary.fence", "concurrent writes without a failover", outrun_a_slow_worker },
 	{ "primary.delivery", "concurrent writes without a failover", outrun_a_slow_disk },
 	{ "primary.restart", "concurrent writes without a failover", forget_a_handover },
@@ -898,22 +895,11 @@ static const struct planted {
 	{ "primary.loss", "the new primary is behind", reload_a_shard },
 	{ "primary.relay", "the primary has changed", break_one_link },
 	{ "primary.grace", "the primary has changed", restart_gossip },
-}, *bug;
-
-static void run_with_bug(void)
-{
-	sim_plant_bug(bug->rule, bug->complaint);
-	bug->run();
-}
+};
 
 START_TEST(test_primary_catches_planted_bugs)
 {
-	for (bug = planted; bug < planted + COUNT_OF(planted); bug++) {
-		struct child child = { 0 };
-		child_run(&child, run_with_bug);
-		ck_assert_msg(strstr(child.text, bug->complaint) != NULL,
-			      "%s is not caught: %.500s", bug->rule, child.text);
-	}
+	require_caught(planted, COUNT_OF(planted));
 }
 END_TEST
 #endif

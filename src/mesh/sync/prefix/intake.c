@@ -197,6 +197,14 @@ static void tear(struct mesh *m)
 	drop(m);
 }
 
+void intake_note_loss(struct mesh *m, unsigned p)
+{
+	if (m->consensus != NULL || m->integrity.state != DATA_WHOLE || !prefix_follows(m, p))
+		return;
+	integrity_set(m, DATA_TORN);
+	m->intake.must_drop = true;
+}
+
 static bool has_data(const struct mesh *m)
 {
 	for (unsigned p = 0; p < BH_PARTITIONS; p++) {

@@ -26,6 +26,8 @@ bool intake_is_busy(const struct mesh *m);
 void intake_on_answer(struct mesh *m, unsigned shard, uint64_t round);
 /* A worker has declined the round, or has lost its socket. */
 void intake_abandon_round(struct mesh *m);
+/* The partition's shard was reloaded, and lacks writes that it had. */
+void intake_note_loss(struct mesh *m, unsigned p);
 void intake_note_refusal(struct mesh *m, unsigned p);
 void intake_close_link(struct mesh *m, struct peer_link *l);
 void intake_step(struct mesh *m, bool is_tick);

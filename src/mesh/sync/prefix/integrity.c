@@ -4,6 +4,7 @@
  *     │                                 │ the file is lost, or its writes do not fit
  *     └──a shard fails in a round──▶  TORN ──it has just the writes of a peer's cut──▶ WHOLE
  *
+ * A shard that is reloaded without its last writes tears the node too.
  * A node without data has nothing to protect, so it becomes torn instead of writing a segment.
  *
  * A node that is not whole shows no partition that may differ from a cut, acknowledges nothing and
