@@ -4,18 +4,9 @@
 #include "bulkhead/store/prune.h"
 #include "bulkhead/store/replicated.h"
 
-/* KEY_REMOVE fits only a key that exists. */
 static void put_removal(const struct prune_key *key, uint64_t stamp, struct buf *out)
 {
-	struct effect e = { .kind = EFFECT_STRING_SET,
-			    .partition = key->partition,
-			    .db = key->db,
-			    .stamp = stamp,
-			    .key = key->name,
-			    .key_len = key->len };
-	effect_encode(&e, out);
-	e.kind = EFFECT_KEY_REMOVE;
-	effect_encode(&e, out);
+	prune_put_removing_effects(key, stamp, out, effect_encode);
 }
 
 void effect_prune(struct shard *sh, struct buf *effects, size_t from)

@@ -8,6 +8,8 @@ import redis
 import harness
 import modes
 from harness import await_event
+from support.programs import link_programs
+from support.releases import upgrade
 
 
 def reply(node, *words):
@@ -136,27 +138,11 @@ def test_a_new_cluster_forms_without_a_node_that_is_taken_out_of_peers(make_mesh
     await_agreement(nodes)
 
 
-def install(link, programs):
-    link.unlink(missing_ok=True)
-    link.symlink_to(programs)
-    return link
-
-
 def start_released(make_mesh, released, tmp_path, count):
     mesh = make_mesh([1] * count, start=False, has_member_defaults=True)
     for node in mesh:
-        node.programs = install(tmp_path / f"programs{node.node_id}", released)
+        node.programs = link_programs(tmp_path / f"programs{node.node_id}", released)
     return mesh.start()
-
-
-def upgrade(node, is_in_place):
-    install(node.programs, harness.BIN)
-    if is_in_place:
-        node.ctl("upgrade")
-    else:
-        assert node.stop() == 0
-        node.start()
-    assert (harness.BIN / "bulkheadd").samefile(f"/proc/{node.process.pid}/exe")
 
 
 def check_unchanged(nodes):
@@ -182,7 +168,7 @@ def test_a_cluster_of_the_last_release_keeps_its_mode_and_its_users(make_mesh, r
     check_unchanged(nodes)
     assert replaced.stop() == 0
     replaced.lose_disk()
-    install(replaced.programs, harness.BIN)
+    link_programs(replaced.programs, harness.BIN)
     replaced.launch()
     check_unchanged(nodes)
     for node in nodes:

@@ -286,6 +286,8 @@ def test_an_upgrade_removes_the_metadata(make_mesh, await_form, released, tmp_pa
     run(primary, ("RENAME", "{t}built", "{t}live"), ("COPY", "{t}live", "{t}copy"))
     hyperloglogs = ("hll", "other")  # in a mergeable partition, each node caches their counts by itself
     expected = assert_equal(mesh, primary, hyperloglogs)
+    for key in hyperloglogs:
+        assert len({read(node, "BITCOUNT", key, 16, -1) for node in mesh} - {0}) == 1, "the registers, which follow the header, differ"
     upgrade_member(mesh, primary)
     await_form(mesh)
     primary = serving_primary(mesh)

@@ -66,6 +66,9 @@ uint64_t prune_announced_bytes(const struct shard *sh, uint64_t log_bytes);
 
 /* Describes an effect on a key, without its place in the log. */
 struct prune_record prune_record_of(const struct effect *e);
+/* Passes `put` the effects that remove the key, whether it exists or not. */
+void prune_put_removing_effects(const struct prune_key *key, uint64_t stamp, struct buf *out,
+				void (*put)(const struct effect *e, struct buf *out));
 
 /* Records that concern no key are left out, and stay. */
 void prune_add(struct prune *p, const struct prune_record *record);

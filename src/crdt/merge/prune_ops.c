@@ -73,18 +73,9 @@ static void put_effect(const struct effect *e, struct buf *out)
 	wire_end_section(out, begin);
 }
 
-/* KEY_REMOVE fits only a key that exists. */
 static void put_removing_effects(const struct prune_key *key, uint64_t stamp, struct buf *out)
 {
-	struct effect e = { .kind = EFFECT_STRING_SET,
-			    .partition = key->partition,
-			    .db = key->db,
-			    .stamp = stamp,
-			    .key = key->name,
-			    .key_len = key->len };
-	put_effect(&e, out);
-	e.kind = EFFECT_KEY_REMOVE;
-	put_effect(&e, out);
+	prune_put_removing_effects(key, stamp, out, put_effect);
 }
 
 static void add_effect(struct prune *p, unsigned tag, struct wire op, struct prune_record *r)

@@ -187,6 +187,21 @@ uint64_t prune_announced_bytes(const struct shard *sh, uint64_t log_bytes)
 	return has_room ? UINT64_MAX : SMALL_VALUE_BYTES;
 }
 
+/* KEY_REMOVE fits only a key that exists. */
+void prune_put_removing_effects(const struct prune_key *key, uint64_t stamp, struct buf *out,
+				void (*put)(const struct effect *e, struct buf *out))
+{
+	struct effect e = { .kind = EFFECT_STRING_SET,
+			    .partition = key->partition,
+			    .db = key->db,
+			    .stamp = stamp,
+			    .key = key->name,
+			    .key_len = key->len };
+	put(&e, out);
+	e.kind = EFFECT_KEY_REMOVE;
+	put(&e, out);
+}
+
 struct prune_record prune_record_of(const struct effect *e)
 {
 	struct prune_record r = { .key = { e->key, e->key_len, e->db, e->partition },
