@@ -79,7 +79,7 @@ def test_a_replay_repeats_the_writes_of_each_type(make_mesh, way):
     assert replay(f.old, "--overwrite") == 1
     run(f.new, ("DEL", "list"))  # the WAL has positions for LINSERT, so the file has the list's whole value
     assert replay(f.old) == 0 and not list(f.old.directory.glob("unsent/[!.]*"))
-    assert visible(f.new) == after and call(f.new, "XPENDING", "stream", "g")[0] == 2
+    assert visible(f.new) == after and call(f.new, "XPENDING", "stream", "g")[0] == 0
     assert call(f.new, "PFCOUNT", "counts") == 3
 
 
@@ -108,6 +108,16 @@ def test_a_replay_rolls_no_queue_back(make_mesh):
     run(f.new, ("DEL", "queue"))
     replay(f.old)
     assert call(f.new, "LRANGE", "queue", 0, -1) == ["finished", "unsent"]
+
+
+def test_a_replay_moves_no_consumer_group_back(make_mesh):
+    read = ("XREADGROUP", "GROUP", "g", "c", "COUNT", 1, "STREAMS", "s", ">")
+    f = Failover(make_mesh, ("XGROUP", "CREATE", "s", "g", 0, "MKSTREAM"), ("XADD", "s", "1-1", "f", 1), ("XADD", "s", "2-1", "f", 2))
+    run(f.old, read)
+    run(f.new, read, read, ("XACK", "s", "g", "1-1", "2-1"))
+    f.heal()
+    assert replay(f.old, "--overwrite") == 0
+    assert not call(f.new, *read) and call(f.new, "XPENDING", "s", "g")[0] == 0
 
 
 def test_a_file_that_was_cut_short_runs_no_part_of_a_transaction(make_cluster, tmp_path):

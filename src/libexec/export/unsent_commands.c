@@ -150,7 +150,7 @@ static const struct form {
 	[EFFECT_GROUP_REMOVE] = { "XGROUP DESTROY %k %m" },
 	[EFFECT_CONSUMER_SET] = { "XGROUP CREATECONSUMER %k %m %v" },
 	[EFFECT_CONSUMER_REMOVE] = { "XGROUP DELCONSUMER %k %m %v" },
-	[EFFECT_PENDING_SET] = { "XCLAIM %k %m %v 0 %i TIME %e RETRYCOUNT %c FORCE JUSTID" },
+	[EFFECT_PENDING_SET] = { "TOUCH %k" }, /* see put_group() */
 	[EFFECT_PENDING_REMOVE] = { "XACK %k %m %i" },
 	[EFFECT_IDMP_SET] = { "XCFGSET %k IDMP-DURATION %l IDMP-MAXSIZE %r" },
 };
@@ -182,11 +182,13 @@ static bool put_list_change(struct buf *out, const struct effect *e, uint64_t le
 	return true;
 }
 
+/* A delivery is only named. Replaying it would move a group back, and its consumers would get again
+ * what they have acknowledged since. */
 static void put_group(struct buf *out, const struct effect *e, const struct stream *s)
 {
 	const struct stream_name name = { e->member, (uint32_t)e->member_len };
 	const bool exists = s != NULL && stream_group_find(s, name) != NULL;
-	put(out, e, exists ? "XGROUP SETID %k %m %i" : "XGROUP CREATE %k %m %i MKSTREAM");
+	put(out, e, exists ? "TOUCH %k" : "XGROUP CREATE %k %m %i MKSTREAM");
 }
 
 static void put_trim(struct buf *out, const struct effect *e, uint64_t length)
