@@ -48,3 +48,33 @@ def test_a_planned_stop_cancels_the_script_in_its_way(make_mesh):
         assert old.stop() == 0
         check_cancelled(link)
     assert call(primary_of(replicas), "INCR", "key") == 2
+
+
+def test_a_handover_waits_for_a_successor_whose_script_is_being_cancelled(make_mesh):
+    """The successor looks ready at first, and busy half a second into its script."""
+    mesh = make_mesh([1, 1], writers="primary", busy_reply_threshold=400)
+    for _ in range(2):
+        old = primary_of(mesh)
+        new, = (node for node in mesh if node is not old)
+        await_event("it has caught up", lambda: call(old, "INCR", "key") and call(old, "WAIT", 1, 100) == 1)
+        with endless_script(new) as link:
+            call(old, "INCR", "key")
+            old.ctl("cluster", "failover")
+            check_cancelled(link)
+        assert primary_of(mesh) is new
+
+
+def test_a_new_strong_primary_cancels_scripts_until_it_leads(make_mesh):
+    mesh = make_mesh([2, 2, 2], consistency="strong")
+    old = primary_of(mesh)
+    replicas = [node for node in mesh if node is not old]
+    script = "while redis.call('TIME') do end"
+    with connection(replicas[0].port) as first, connection(replicas[1].port) as second:
+        for link in first, second:
+            ask(link, "READONLY")
+            link.send_packed_command(link.pack_commands([("EVAL_RO", script, 2, "a", "b")] * 1000))
+        old.crash()
+        await_event("one leads", lambda: any("this node is the primary, in epoch" in node.log() for node in replicas), every=0.05)
+        assert not any("gives up being primary" in node.log() for node in replicas)
+        for node in replicas:
+            node.crash()

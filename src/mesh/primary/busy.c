@@ -136,14 +136,17 @@ static bool is_needed_for(const struct mesh *m, unsigned p)
 	return is_needed;
 }
 
-/* In strong mode the winner needs the workers of a majority, whoever it is. A node that alone has
+/* In strong mode the winner needs the workers of a majority, whoever it is, until it serves. A node that alone has
  * lost the primary causes no election. */
 static bool is_voting(const struct mesh *m)
 {
 	bool has_free_peer = false;
 	for (unsigned i = 0; i < m->links; i++)
 		has_free_peer |= m->link[i]->consensus.election.is_free;
-	return m->consensus->role == ROLE_CANDIDATE || m->consensus->role == ROLE_ELECTED ||
+	const struct consensus *c = m->consensus;
+	const bool is_beginning = c->role == ROLE_PRIMARY && c->successor == 0 &&
+				  (c->log.committed == 0 || partset_is_empty(&m->primary.active));
+	return c->role == ROLE_CANDIDATE || c->role == ROLE_ELECTED || is_beginning ||
 	       (has_free_peer && !partset_is_empty(&m->primary.vacant));
 }
 

@@ -375,6 +375,16 @@ static bool must_complete(const struct mesh *m)
 					m->now.mono_us >= h->request.until_us);
 }
 
+/* An operator's successor gets the whole time, since a script may keep it busy until it is
+ * cancelled. */
+static bool has_lost_successor(const struct mesh *m, unsigned p)
+{
+	const struct handover *h = &m->primary.handover;
+	return !has_successor(m, p) &&
+	       (h->reason != REASON_COMMAND ||
+		!quorum_is_informed_by(m, link_of_node(m, h->successor[p])));
+}
+
 static void review_successors(struct mesh *m)
 {
 	struct handover *h = &m->primary.handover;
@@ -408,7 +418,7 @@ void handover_step(struct mesh *m)
 		complete(m, true);
 	else if (is_overdue(m) && must_complete(m))
 		complete(m, false);
-	else if (is_overdue(m) || !has_successor(m, p))
+	else if (is_overdue(m) || has_lost_successor(m, p))
 		give_up(m, p);
 }
 
