@@ -178,6 +178,7 @@ EXTRA_DIST += \
 	docs/adr/0253-wait-confirms-a-position-in-one-history.md \
 	docs/adr/0254-no-node-leads-while-a-member-is-ahead.md \
 	docs/adr/0260-a-partition-with-one-writer-is-plain.md \
+	docs/adr/0261-commands-are-handled-in-batches.md \
 	docs/adr/0206-packages-are-built-with-a-profile.md \
 	docs/adr/0162-eviction-aims-at-an-allowance.md \
 	docs/adr/0163-an-index-that-lags-holds-its-own-writers.md \

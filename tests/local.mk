@@ -905,6 +905,7 @@ EXTRA_DIST += \
 	tests/process/test_settings_variables.py \
 	tests/process/test_redis_files.py \
 	tests/process/test_restart.py \
+	tests/process/test_runs.py \
 	tests/process/test_s3_credentials.py \
 	tests/process/test_sandbox.py \
 	tests/process/test_saved_data.py \

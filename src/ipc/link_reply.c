@@ -48,7 +48,7 @@ uint64_t reply_ring_write(struct reply_segment *seg, unsigned slot, unsigned ind
 	/* Field by field, as it has just been stored: a wider load would wait for those stores. */
 	*record = (struct reply_head){ bytes,       head->kind, head->flags,
 				       head->token, head->len,  head->usec };
-	copy_short((uint8_t *)(record + 1), payload, head->len);
+	short_copy((uint8_t *)(record + 1), payload, head->len);
 	return tail + bytes;
 }
 

@@ -93,7 +93,7 @@ static uint64_t lay_body(uint8_t *body, uint32_t room, const struct request_sour
 		if (row.unit != 0)
 			continue;
 		BH_ASSERT(row.len < REQUEST_INLINE_MAX && row.len <= room - used);
-		copy_short(body + used, args[i].data, row.len);
+		short_copy(body + used, args[i].data, row.len);
 		used += row.len;
 	}
 	return used;

@@ -25,7 +25,6 @@
 #include "budget.h"
 #include "direct.h"
 #include "direct/answer.h"
-#include "direct/lookahead.h"
 #include "proxy.h"
 #include "pubsub/audience.h"
 #include "pubsub/message_order.h"
@@ -38,6 +37,7 @@
 #include "routing/queued.h"
 #include "routing/route.h"
 #include "routing/shards.h"
+#include "routing/single.h"
 #include "session/session.h"
 
 enum { MESSAGE_MAX = 16 << 10 }; /* longer ones are counted against the node's memory first */
@@ -46,19 +46,21 @@ enum { IDLE_TOLD_S = 60 };       /* a key that was not used for so long, as its 
 enum { SAMPLE_BYTES = 4096 };
 /* Nobody waits for samples, so the worker is woken only for this many bytes, or by the timer. */
 enum { QUIET_SAMPLE_BYTES = 8192 };
-enum { READ_ARGS_MAX = 128, READ_TRIES = 3 };
+enum { READ_TRIES = 3 };
+/* No command is added to replies of this length, which their client may have to read first. */
+enum { TOGETHER_BYTES = 16 << 10 };
 /* Of all long replies in one turn. The others go through the worker, and are sent in slices. */
 enum { TURN_LONG_BYTES = 4 << 20 };
 
-/* A direct read in progress. The arrays have an element for each key. */
+/* Direct reads in progress, which share one snapshot. The arrays have an element for each key. */
 struct read {
+	const struct read_lookup *keys;
 	unsigned count;
 	uint64_t shards;
-	bool needs_sync;
-	uint64_t seq[READ_ARGS_MAX];
-	struct read_lookup lookups[READ_ARGS_MAX];
-	struct read_entry entries[READ_ARGS_MAX];
-	const struct read_entry *found[READ_ARGS_MAX]; /* NULL: absent */
+	const struct keyed_call *call; /* whose reply is being built */
+	uint64_t seq[KEYED_KEYS_MAX];
+	struct read_entry entries[KEYED_KEYS_MAX];
+	const struct read_entry *found[KEYED_KEYS_MAX]; /* NULL: absent */
 };
 
 static struct read reading;
@@ -178,30 +180,46 @@ void direct_sample_foreign(const struct client *c, const struct command *cmd, ui
 
 /* ---- reads ---- */
 
-/* The horizons are read after all sequence locks. A transaction that one shard has executed was
+/* Shortens r->count to the keys that may be read.
+ *
+ * The horizons are read after all sequence locks. A transaction that one shard has executed was
  * published before that, so it is within the horizons of the others (tests/model/snapshot.pml).
  * Likewise, a round that one shard has merged was staged on the others (crdt/round.h). */
-static bool begin_snapshot(struct read *r)
+static void begin_snapshot(struct read *r, bool needs_sync)
 {
-	for (unsigned i = 0; i < r->count; i++) {
-		const struct read_lookup *l = &r->lookups[i];
-		if (!arena_read_begin(l->view, l->key.partition, &r->seq[i]))
-			return false;
-		if (r->needs_sync && unsynced_has(l->view->page, &l->key))
-			return false;
+	uint64_t shards = 0, queued = 0;
+	unsigned n = 0;
+	for (; n < r->count; n++) {
+		const struct read_lookup *l = &r->keys[n];
+		const uint64_t bit = 1ull << l->shard;
+		if (!(shards & bit)) {
+			if (proxy.shards[l->shard].state != SHARD_UP)
+				break;
+			shards |= bit;
+			queued |= queued_has_any(l->shard) ? bit : 0;
+		}
+		if (((queued & bit) && queued_has(QUEUED_WRITE, l->shard, &l->key)) ||
+		    !arena_read_begin(l->view, l->key.partition, &r->seq[n]) ||
+		    (needs_sync && unsynced_has(l->view->page, &l->key)))
+			break;
 	}
-	for (uint64_t left = r->shards; left != 0; left &= left - 1) {
-		if (!shards_is_readable((unsigned)__builtin_ctzll(left)))
-			return false;
+	r->shards = shards;
+	for (; shards != 0; shards &= shards - 1) {
+		const unsigned shard = (unsigned)__builtin_ctzll(shards);
+		if (shards_is_readable(shard))
+			continue;
+		r->shards &= ~(1ull << shard);
+		for (unsigned i = 0; i < n; i++)
+			n = r->keys[i].shard == shard ? i : n;
 	}
-	return true;
+	r->count = n;
 }
 
-static bool is_snapshot_valid(const struct read *r)
+static inline bool is_snapshot_valid(const struct read *r, const struct keyed_call *call)
 {
-	for (unsigned i = 0; i < r->count; i++) {
-		const struct read_lookup *l = &r->lookups[i];
-		if (!arena_read_is_valid(l->view, l->key.partition, r->seq[i]))
+	const uint64_t *seq = &r->seq[call->keys - r->keys];
+	for (unsigned i = 0; i < call->key_count; i++) {
+		if (!arena_read_is_valid(call->keys[i].view, call->keys[i].key.partition, seq[i]))
 			return false;
 	}
 	return true;
@@ -214,112 +232,142 @@ static bool may_copy(const struct answer *a, uint64_t left)
 		long_replies.bytes = 0;
 	}
 	uint64_t bytes = a->out->len + left;
-	if (long_replies.bytes + bytes > TURN_LONG_BYTES || !is_snapshot_valid(&reading))
+	if (long_replies.bytes + bytes > TURN_LONG_BYTES ||
+	    !is_snapshot_valid(&reading, reading.call))
 		return false;
 	/* Where memory is short, the worker decides who gets it. */
 	return bytes <= a->out->cap ||
 	       (!budget_is_tight() && budget_allows(POOL_DIRECT_REPLY, 2 * bytes));
 }
 
-static bool find_entries(struct read *r, unsigned db)
+/* Returns how many of the first keys need no worker. */
+static unsigned find_entries(struct read *r, unsigned db)
 {
-	bool is_miss_an_event = (proxy.settings.notify_keyspace_events & NOTIFY_MISS) != 0;
-	for (unsigned i = 0; i < r->count; i++) {
-		const struct read_lookup *l = &r->lookups[i];
-		enum read_result result =
-			arena_read_entry(l->view, db, &l->key, proxy.now_ms, &r->entries[i]);
-		if (result == READ_ASK || (result == READ_ABSENT && is_miss_an_event))
-			return false;
-		r->found[i] = result == READ_FOUND ? &r->entries[i] : NULL;
-	}
-	return true;
+	unsigned n = arena_read_entries(r->keys, r->count, db, proxy.now_ms, r->entries, r->found);
+	for (unsigned i = 0; i < n && (proxy.settings.notify_keyspace_events & NOTIFY_MISS); i++)
+		n = r->found[i] == NULL ? i : n;
+	return n;
 }
 
-/* Leaves a reply from a consistent snapshot in a->out, or returns false. */
-static bool build_reply(struct read *r, unsigned db, const struct answer_kind *kind,
-			const struct answer *a)
+enum ending { ENDS_FULL, ENDS_ASK, ENDS_TORN };
+
+/* Appends the replies of the first calls, from a consistent snapshot, and returns their number. */
+static unsigned build_replies(struct read *r, const struct client *c,
+			      const struct keyed_call *calls, unsigned n, struct answer *a,
+			      enum ending *ret)
 {
-	for (unsigned try = 0; try < READ_TRIES && begin_snapshot(r); try++) {
-		/* At an earlier time, a key could look alive whose deadline has removed another. */
-		if (r->count > 1)
-			proxy.now_ms = clock_real_ms();
-		buf_clear(a->out);
-		bool is_built = find_entries(r, db) && kind->write(a);
-		if (is_snapshot_valid(r))
-			return is_built;
-		if (a->out->len > ANSWER_SHORT_BYTES)
-			break;
+	const struct cluster_mode mode = cluster_mode(&proxy.settings);
+	r->keys = calls->keys;
+	r->count = (unsigned)(calls[n - 1].keys - r->keys) + calls[n - 1].key_count;
+	const bool has_several_keys = r->count > n;
+	begin_snapshot(r, mode.holds_replies && !mode.replies_need_majority);
+	/* At an earlier time, a key could look alive whose deadline has removed another. */
+	if (has_several_keys)
+		proxy.now_ms = clock_real_ms();
+	const unsigned found = find_entries(r, c->db);
+	unsigned done = 0;
+	*ret = ENDS_FULL;
+	/* TTL reads the clock, by which the keys after it may have expired. */
+	const uint64_t found_ms = proxy.now_ms;
+	for (unsigned key = 0; done < n && a->out->len < TOGETHER_BYTES && proxy.now_ms == found_ms;
+	     done++) {
+		const struct keyed_call *call = r->call = &calls[done];
+		const size_t before = a->out->len;
+		a->argc = call->argc;
+		a->argv = call->argv;
+		a->entries = &r->found[key];
+		key += call->key_count;
+		const bool is_built = key <= found && answer_kind_of(call->cmd)->write(a);
+		const bool is_torn = key <= r->count && !is_snapshot_valid(r, call);
+		if (is_built && !is_torn)
+			continue;
+		*ret = is_torn && a->out->len <= ANSWER_SHORT_BYTES ? ENDS_TORN : ENDS_ASK;
+		long_replies.bytes += a->out->len > ANSWER_SHORT_BYTES ? a->out->len : 0;
+		a->out->len = before;
+		break;
 	}
-	return false;
+	return done;
 }
 
-static void count_read(const struct client *c, const struct read *r, bool is_access)
+static void count_reads(const struct client *c, const struct read *r,
+			const struct keyed_call *calls, unsigned n)
 {
+	const bool counts_every_read = settings_evict_by_frequency(&proxy.settings);
+	const struct read_entry *const *found = r->found;
+	uint64_t hits = 0;
+	for (const struct keyed_call *call = calls; call < calls + n; call++) {
+		uint64_t shards = 0;
+		for (const struct read_lookup *l = call->keys; l < call->keys + call->key_count;
+		     l++) {
+			const struct read_entry *e = *found++;
+			proxy.page->direct_reads[l->shard] += !(shards >> l->shard & 1);
+			shards |= 1ull << l->shard;
+			hits += e != NULL;
+			if (e != NULL && (e->idle_s > 0 || counts_every_read) &&
+			    answer_kind_of(call->cmd)->is_access && !(c->flags & CLIENT_NO_TOUCH))
+				sample(&proxy.shards[l->shard], c->db,
+				       &(struct arg){ l->key.ptr, l->key.len }, e->idle_s);
+		}
+	}
 	struct proxy_stats *st = proxy_stats();
-	st->direct_reads++;
-	for (uint64_t left = r->shards; left != 0; left &= left - 1)
-		proxy.page->direct_reads[__builtin_ctzll(left)]++;
-	for (unsigned i = 0; i < r->count; i++) {
-		const struct read_lookup *l = &r->lookups[i];
-		st->keyspace_hits += r->found[i] != NULL;
-		st->keyspace_misses += r->found[i] == NULL;
-		if (r->found[i] && is_access && !(c->flags & CLIENT_NO_TOUCH))
-			sample(&proxy.shards[l->shard], c->db,
-			       &(struct arg){ l->key.ptr, l->key.len }, r->found[i]->idle_s);
-	}
+	st->direct_reads += n;
+	st->keyspace_hits += hits;
+	st->keyspace_misses += (uint64_t)(found - r->found) - hits;
 }
 
-static bool may_read(const struct client *c, uint32_t argc, const struct arg *argv)
+bool direct_may_read(const struct client *c)
 {
-	if ((c->busy_shards != 0 && !FAULT_BREAKS("direct.own_writes")) ||
-	    (c->flags & (CLIENT_MONITOR | CLIENT_TRACKS)) || argc - 1 > READ_ARGS_MAX)
+	return (c->busy_shards == 0 || FAULT_BREAKS("direct.own_writes")) &&
+	       !(c->flags & (CLIENT_MONITOR | CLIENT_TRACKS));
+}
+
+FAULT_FUNCTION unsigned direct_read(struct client *c, const struct keyed_call *calls, unsigned n)
+{
+	struct read *r = &reading;
+	struct answer a = { .resp = c->resp, .out = &proxy.scratch, .may_copy = may_copy };
+	const bool needs_majority = cluster_mode(&proxy.settings).replies_need_majority;
+	const uint64_t leadership = needs_majority ? gossippage_leadership(proxy.gossip) : 0;
+	enum ending ending = ENDS_TORN;
+	unsigned done = 0;
+	buf_clear(a.out);
+	for (unsigned try = 0; try < READ_TRIES && done == 0 && ending == ENDS_TORN; try++)
+		done = build_replies(r, c, calls, n, &a, &ending);
+	if (!torn_is_unchanged() ||
+	    (needs_majority && !strong_confirms_read(c, r->shards, leadership)))
+		done = 0;
+	if (a.out->len > ANSWER_SHORT_BYTES) {
+		long_replies.bytes += a.out->len;
+		proxy_worked(a.out->len);
+	}
+	if (done > 0) {
+		c->last_reply_bytes = a.out->len / done;
+		client_reply_buf(c, a.out);
+		count_reads(c, r, calls, done);
+	}
+	buf_clear(a.out);
+	if (a.out->cap > 2 * ANSWER_SHORT_BYTES)
+		buf_free(a.out);
+	return done;
+}
+
+static bool read_alone(struct client *c, const struct command *cmd, uint32_t argc,
+		       const struct arg *argv)
+{
+	static struct read_lookup keys[KEYED_KEYS_MAX];
+	const struct keyed_call call = { cmd, argv, argc, cmd->last_key == 1 ? 1 : argc - 1, keys };
+	if (!direct_may_read(c) || argc - 1 > KEYED_KEYS_MAX)
 		return false;
 	/* A read of a longer key could not be reported to the worker. */
 	for (uint32_t i = 1; i < argc; i++) {
 		if (argv[i].len >= REQUEST_INLINE_MAX)
 			return false;
 	}
-	return true;
-}
-
-static bool read_directly(struct client *c, const struct command *cmd, uint32_t argc,
-			  const struct arg *argv)
-{
-	struct read *r = &reading;
-	const struct answer_kind *kind = answer_kind_of(cmd);
-	if (!may_read(c, argc, argv))
-		return false;
-	r->count = cmd->last_key == 1 ? 1 : argc - 1;
-	r->shards = 0;
-	lookahead_keys(c, &argv[1], r->count, r->lookups);
-	for (unsigned i = 0; i < r->count; i++) {
-		const struct read_lookup *l = &r->lookups[i];
-		if (!l->view || queued_has(QUEUED_WRITE, l->shard, &l->key))
-			return false;
-		r->shards |= 1ull << l->shard;
-	}
-	const struct answer a = { argc, argv, c->resp, r->found, &proxy.scratch, may_copy };
-	const struct cluster_mode mode = cluster_mode(&proxy.settings);
-	const bool needs_majority = mode.replies_need_majority;
-	r->needs_sync = mode.holds_replies && !needs_majority;
-	const uint64_t leadership = needs_majority ? gossippage_leadership(proxy.gossip) : 0;
-	bool is_answered = build_reply(r, c->db, kind, &a) && torn_is_unchanged() &&
-			   (!needs_majority || strong_confirms_read(c, r->shards, leadership));
-	if (a.out->len > ANSWER_SHORT_BYTES) {
-		long_replies.bytes += a.out->len;
-		proxy_worked(a.out->len);
-	}
-	if (is_answered) {
-		c->last_reply_bytes = a.out->len;
-		client_reply_buf(c, a.out);
-		count_read(c, r, kind->is_access);
-	} else {
-		proxy_stats()->direct_read_misses++;
-	}
-	buf_clear(a.out);
-	if (a.out->cap > 2 * ANSWER_SHORT_BYTES)
-		buf_free(a.out);
-	return is_answered;
+	for (uint32_t i = 0; i < call.key_count; i++)
+		route_locate(&keys[i], &argv[i + 1]);
+	if (direct_read(c, &call, 1) == 1)
+		return true;
+	proxy_stats()->direct_read_misses++;
+	return false;
 }
 
 /* ---- PUBLISH ---- */
@@ -384,6 +432,6 @@ bool direct_run(struct client *c, const struct command *cmd, uint32_t argc, cons
 	case COMMAND_spublish:
 		return publish(c, CHANNEL_SHARD, argv);
 	default:
-		return read_directly(c, cmd, argc, argv);
+		return read_alone(c, cmd, argc, argv);
 	}
 }

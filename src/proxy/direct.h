@@ -7,6 +7,10 @@
 /* Runs a command with CMD_DIRECT without the shard's worker. False: it is the worker's this time.
  */
 bool direct_run(struct client *c, const struct command *cmd, uint32_t argc, const struct arg *argv);
+/* Returns false if the state of the connection rules direct reads out. */
+bool direct_may_read(const struct client *c);
+/* Then answers the first of these n > 0 direct reads, and returns how many. */
+unsigned direct_read(struct client *c, const struct keyed_call *calls, unsigned n);
 /* A coordinator reads other shards' keys without their workers too. Reports the command's keys that
  * are not its coordinator's as used, if eviction depends on that. */
 void direct_sample_foreign(const struct client *c, const struct command *cmd, uint32_t argc,

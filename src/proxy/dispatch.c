@@ -1,8 +1,10 @@
 /* From a parsed command to the place that runs it: the command table's checks, in Redis' order.
- * dispatch(), at the end, lists the stages.
+ * dispatch() lists the stages. For most commands nearly all of them have nothing to do, which
+ * dispatch_window() finds out once for a whole window.
  */
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/cluster_mode.h"
@@ -22,7 +24,7 @@
 #include "commands/crdt_commands.h"
 #include "commands/table.h"
 #include "direct.h"
-#include "direct/lookahead.h"
+#include "direct/answer.h"
 #include "dispatch.h"
 #include "multi/transaction.h"
 #include "pipeline.h"
@@ -49,6 +51,7 @@
 #include "routing/route.h"
 #include "routing/scripts.h"
 #include "routing/shards.h"
+#include "routing/single.h"
 #include "routing/throttle.h"
 #include "routing/used.h"
 #include "search/drop.h"
@@ -63,6 +66,7 @@
 #include "stats/slowlog.h"
 #include "stats/spans.h"
 #include "stats/stats.h"
+#include "window.h"
 #include "yield.h"
 
 enum { UNKNOWN_NAME_MAX = 128, UNKNOWN_ARGS_MAX = 128, HTTP_LOG_PERIOD_MS = 60000 };
@@ -240,7 +244,6 @@ static void note_since(uint64_t *since_ms, bool holds)
 void dispatch_begin(void)
 {
 	lap_ns = 0;
-	lookahead_reset();
 	note_since(&gated_ms, shards_are_gated());
 	note_since(&syncing_ms, shards_catch_up() == MESH_SYNCING);
 	scripts_look();
@@ -251,17 +254,23 @@ void dispatch_begin(void)
 }
 
 /* Bookkeeping of a command that this proxy has run itself. */
-static void ran_here(const struct client *c, const struct command *cmd, uint32_t argc,
-		     const struct arg *argv, bool is_error)
+static void ran_until(const struct client *c, const struct command *cmd, uint32_t argc,
+		      const struct arg *argv, bool is_error, uint64_t now_ns)
 {
-	const uint64_t ns = clock_mono_ns() - lap_ns;
-	lap_ns += ns;
+	const uint64_t ns = now_ns - lap_ns;
+	lap_ns = now_ns;
 	spans_note(c, cmd, ns / 1000, is_error);
 	if (c->answering && transaction_keeps_time(c, cmd, ns))
 		return;
 	const uint64_t usec = stats_count_command(cmd, ns);
 	latency_command(cmd, usec);
 	slowlog_add(c, usec, cmd, argc, argv);
+}
+
+static void ran_here(const struct client *c, const struct command *cmd, uint32_t argc,
+		     const struct arg *argv, bool is_error)
+{
+	ran_until(c, cmd, argc, argv, is_error, clock_mono_ns());
 }
 
 static enum dispatch_result run_handler(struct client *c, const struct command *cmd, uint32_t argc,
@@ -824,4 +833,132 @@ enum dispatch_result dispatch(struct client *c, uint32_t argc, const struct arg 
 		return r;
 	follow_other_clients(c, &call);
 	return execute(c, &call);
+}
+
+/* ---- a window of commands ---- */
+
+/* Returns true if the stages of dispatch() would do nothing for this connection, but for the checks
+ * in passes_alone(). Whoever adds a condition to a stage must add it here or there. */
+static bool is_client_plain(const struct client *c)
+{
+	const uint32_t harmless = CLIENT_DIRTY | CLIENT_HOLDS_OUTPUT | CLIENT_NO_EVICT |
+				  CLIENT_NO_TOUCH | CLIENT_RESTRICTED | CLIENT_TRACKS |
+				  CLIENT_IS_TARGET | CLIENT_READS_REPLICAS | CLIENT_CAPA_REDIRECT;
+	return (c->flags & ~harmless) == CLIENT_AUTHENTICATED && !c->transaction && !c->answering &&
+	       !c->move && !c->suspended && !c->is_sentinel && !c->is_unreachable &&
+	       !c->speculation.is_active && c->user != &loader_user && !group_has(c) &&
+	       !pubsub_is_on(c);
+}
+
+/* The same for the node. */
+static bool is_node_plain(void)
+{
+	const struct settings *s = &proxy.settings;
+	const struct cluster_mode mode = cluster_mode(s);
+	const bool watches_commands = proxy.is_monitored || proxy.quarantine_count > 0 || hotkeys ||
+				      key_sampler || s->otlp_endpoint[0] != '\0' ||
+				      !command_may_share_time(s->slowlog_log_slower_than);
+	const bool lacks_data = shards_loading() || loader_is_active() || gated_ms != 0 ||
+				syncing_ms != 0 || (proxy.has_primary && torn_look() != NULL);
+	const bool may_refuse = proxy.may_redirect || primary_may_hold() ||
+				!s->replica_serve_stale_data || proxy.clock->import.holders != 0;
+	const bool orders_commands = (mode.holds_replies && !mode.replies_need_majority) ||
+				     strong_is_congested() || queued_has_group() ||
+				     message_order_has_events(CMD_WRITE | CMD_READONLY);
+	return !watches_commands && !lacks_data && !may_refuse && !orders_commands;
+}
+
+/* The checks that depend on the command. They answer nothing: dispatch() repeats them. */
+static inline bool passes_alone(struct client *c, const struct keyed_call *call, bool is_open)
+{
+	const struct command *cmd = call->cmd;
+	const uint32_t argc = call->argc;
+	const struct arg *argv = call->argv;
+	if (((c->flags & CLIENT_RESTRICTED) && !users_allow(c, cmd, argc, argv)) ||
+	    (!is_open && admit_first(c, cmd, argc, argv) != ADMIT_RUN))
+		return false;
+	if ((cmd->flags & CMD_WRITE) &&
+	    (throttle_refuses(c, cmd, argc, argv) || throttle_limits_pipeline(c, cmd) ||
+	     budget_awaits_release(cmd->flags)))
+		return false;
+	if (!yield_concerns(cmd))
+		return true;
+	c->yield.since_ns = 0;
+	return yield_admit(c, cmd, argc, argv) == DISPATCH_DONE;
+}
+
+/* The last read takes what is left of the time, since a long reply ends direct_read(). */
+static void count_reads(const struct client *c, const struct keyed_call *calls, unsigned n)
+{
+	const uint64_t now_ns = clock_mono_ns(), share_ns = command_time_share(now_ns - lap_ns, n);
+	const struct keyed_call *last = &calls[n - 1];
+	for (const struct keyed_call *call = calls, *end = calls; call < last; call = end) {
+		while (end < last && end->cmd == call->cmd)
+			end++;
+		stats_count_calls(call->cmd, share_ns, (unsigned)(end - call));
+	}
+	lap_ns += share_ns * (n - 1);
+	ran_until(c, last->cmd, last->argc, last->argv, false, now_ns);
+}
+
+/* Answers the reads with which the window begins, and returns how many. Sets *ret_has_missed if the
+ * first one has to go to its worker. */
+static unsigned read_window(struct client *c, const struct window *w, bool is_open,
+			    bool *ret_has_missed)
+{
+	unsigned n = 0;
+	if (!direct_may_read(c))
+		return 0;
+	while (n < w->count && answer_kind_of(w->calls[n].cmd) != NULL &&
+	       passes_alone(c, &w->calls[n], is_open))
+		n++;
+	if (n == 0)
+		return 0;
+	if (lap_ns == 0)
+		lap_ns = clock_mono_ns();
+	n = direct_read(c, w->calls, n);
+	if (n > 0)
+		count_reads(c, w->calls, n);
+	*ret_has_missed = n == 0;
+	return n;
+}
+
+/* Sends the commands from `n` on, and returns the first that it has not. With a request in flight,
+ * the connection's reads go to the workers too. */
+static unsigned send_window(struct client *c, const struct window *w, unsigned n, bool is_open)
+{
+	/* Long replies and short memory are checked between windows. */
+	const bool is_costly = proxy.is_crowded || c->reply_bytes >= LONG_REPLY_BYTES ||
+			       c->last_reply_bytes >= LONG_REPLY_BYTES;
+	const unsigned end = is_costly ? MIN(n + 1, w->count) : w->count;
+	struct route_sender sender;
+	lap_ns = 0;
+	route_begin(&sender, c);
+	while (n < end && w->calls[n].cmd->where == RUN_ONE &&
+	       passes_alone(c, &w->calls[n], is_open) && route_plain(&sender, c, &w->calls[n]))
+		n++;
+	return n;
+}
+
+unsigned dispatch_window(struct client *c, unsigned most)
+{
+	static struct window w;
+	bool has_missed = false;
+	if (!is_client_plain(c) || !is_node_plain())
+		return 0;
+	window_fill(&w, c, MIN(most, (unsigned)WINDOW_CALLS));
+	if (w.count == 0)
+		return 0;
+	const bool is_open = admit_is_open();
+	unsigned n = read_window(c, &w, is_open, &has_missed);
+	if (n == 0 || (n < w.count && answer_kind_of(w.calls[n].cmd) == NULL))
+		n = send_window(c, &w, n, is_open);
+	if (n == 0)
+		return 0;
+	proxy_stats()->direct_read_misses += has_missed;
+	proxy_stats()->requests += n;
+	c->last_command = w.calls[n - 1].cmd;
+	c->total_commands += n;
+	c->in_at = w.ends[n - 1];
+	return n;
 }

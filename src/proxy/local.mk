@@ -55,7 +55,6 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/control/relay.c \
 	src/proxy/direct.c \
 	src/proxy/direct/answer.c \
-	src/proxy/direct/lookahead.c \
 	src/proxy/direct/range.c \
 	src/proxy/dispatch.c \
 	src/proxy/drain.c \
@@ -141,6 +140,7 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/routing/saving.c \
 	src/proxy/routing/scripts.c \
 	src/proxy/routing/shards.c \
+	src/proxy/routing/single.c \
 	src/proxy/routing/sources.c \
 	src/proxy/routing/suspended.c \
 	src/proxy/routing/throttle.c \
@@ -171,6 +171,7 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/util/quote.c \
 	src/proxy/util/redact.c \
 	src/proxy/util/table.c \
+	src/proxy/window.c \
 	src/proxy/yield.c
 src_proxy_libproxy_a_CPPFLAGS = $(PROXY_CPPFLAGS)
 

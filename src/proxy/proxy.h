@@ -412,6 +412,15 @@ struct accepted {
 
 /* ---- running commands ---- */
 
+/* A command whose keys have been hashed. All its arguments are short. */
+struct keyed_call {
+	const struct command *cmd;
+	const struct arg *argv;
+	uint32_t argc, key_count;
+	const struct read_lookup *keys; /* those of consecutive calls are consecutive */
+};
+enum { KEYED_KEYS_MAX = 128 }; /* of all calls that are passed together */
+
 /* Returns the error for a command that the client may not run, or NULL. */
 typedef const char *(*refusal_fn)(struct client *c, const struct command *cmd, uint32_t argc,
 				  const struct arg *argv);

@@ -147,6 +147,10 @@ static inline size_t quick_line(const char *s, size_t n, char type, uint32_t *va
 	v = (uint32_t)(unsigned char)s[1] - '0';
 	if (v > 9)
 		return 0;
+	if (s[2] == '\r') {
+		*value = v;
+		return 4;
+	}
 	for (; i < n; i++) {
 		const uint32_t digit = (uint32_t)(unsigned char)s[i] - '0';
 
@@ -400,6 +404,32 @@ enum resp_result resp_parse(struct resp_parser *p, char *data, size_t len)
 			return r;
 	}
 	return parse_args(p, data, len);
+}
+
+bool resp_parser_is_between(const struct resp_parser *p)
+{
+	return (p->state == STATE_START || p->state == STATE_DONE) && p->big_count == 0;
+}
+
+size_t resp_parse_short(const char *data, size_t len, uint32_t arg_bytes_max, struct arg *argv,
+			uint32_t *argc)
+{
+	uint32_t count;
+	size_t pos = quick_line(data, len, '*', &count);
+
+	if (pos == 0 || count > *argc)
+		return 0;
+	for (struct arg *a = argv; a < argv + count; a++) {
+		uint32_t bytes;
+		const size_t head = quick_line(data + pos, len - pos, '$', &bytes);
+
+		if (head == 0 || bytes > arg_bytes_max || len - pos - head < (size_t)bytes + 2)
+			return 0;
+		*a = (struct arg){ (const uint8_t *)data + pos + head, bytes };
+		pos += head + bytes + 2;
+	}
+	*argc = count;
+	return pos;
 }
 
 void resp_parser_rest(struct resp_parser *p)

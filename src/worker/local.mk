@@ -59,6 +59,7 @@ src_worker_libworker_a_SOURCES = \
 	src/worker/request/publish.c \
 	src/worker/request/reply.c \
 	src/worker/request/rules.c \
+	src/worker/request/run.c \
 	src/worker/request/script.c \
 	src/worker/request/search_host.c \
 	src/worker/request/search_places.c \

@@ -142,7 +142,8 @@ static void start_cold(struct worker *w)
 }
 
 /* Returns true if the record at `wanted` is next, or becomes so once the earlier members of its
- * aborted group have been sent back. */
+ * aborted group have been sent back. The earlier requests of its run have been rolled back, and are
+ * left to the main loop. */
 static bool advance_to(struct worker *w, struct link *l, uint64_t wanted, struct request_head *ret)
 {
 	const uint64_t tail = request_reader_tail(&l->reader);
@@ -150,6 +151,9 @@ static bool advance_to(struct worker *w, struct link *l, uint64_t wanted, struct
 		uint64_t position = link_position(w, l)->applied;
 		if (request_ring_next(&l->reader, tail, &position, ret) != RING_RECORD)
 			return false;
+		if (position < wanted && ret->kind == REQUEST_SINGLE &&
+		    !(ret->flags & REQUEST_MEMBER))
+			l->lost_mark = wanted + 1;
 		if (position >= wanted || !(ret->flags & REQUEST_MEMBER))
 			return position == wanted;
 		serve_request(w, l, ret, position, false);
@@ -205,9 +209,7 @@ static bool answer_open_request(struct worker *w, uint64_t open_link, uint64_t o
 		const bool is_part = is_part_of_split_write(&head);
 		if (is_part && runs_part_again(w, &head))
 			return false;
-		log_error("the interrupted request fails with WORKERLOST");
-		w->page->stats.worker_lost_replies++;
-		serve_refuse(w, l, &head, open_position, is_part ? PART_LOST : WORKERLOST);
+		serve_lose(w, l, &head, open_position, is_part ? PART_LOST : WORKERLOST);
 		doorbell_kick(w->proxy_bells[l->slot].fd);
 		return is_part;
 	}

@@ -94,6 +94,27 @@ struct link {
 	/* How long its batch has been next without progress, and at which position. */
 	uint64_t stalled_ms, stalled_at;
 	struct ring_rest rest; /* of the replies */
+	uint64_t alone_until;  /* no request before this position joins a run */
+	/* 1 + the position of the request that has crashed a predecessor, or 0. */
+	uint64_t lost_mark;
+};
+
+/* The requests of the open transaction before the running one: request/run.h. */
+struct run {
+	bool may_grow; /* the running request was taken from `ahead`, and the next one may be too */
+	unsigned count;
+	struct run_mark {
+		size_t journal_len;
+		uint64_t undo_len, used_bytes;
+		size_t freed_count;
+	} begin;             /* of the running request */
+	uint64_t reply_tail; /* behind their replies */
+	uint64_t share_ns, uncounted_ns;
+	uint64_t joined; /* the sum of `count` over all committed runs */
+	struct run_member {
+		uint16_t command;
+		bool is_error;
+	} earlier[AHEAD_RECORDS];
 };
 
 /* The group that is being run: crossshard/group.h. */
@@ -163,6 +184,7 @@ struct worker {
 	struct waiters *waiters;     /* NULL: nobody has waited yet */
 	struct request_body body;    /* of the running request, unless it was read ahead */
 	struct ahead ahead;
+	struct run run;
 	struct group group;
 	uint64_t last_ns;     /* end of the request before: start of this one */
 	uint64_t started_us;  /* monotonic */

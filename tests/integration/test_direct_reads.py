@@ -60,7 +60,7 @@ def test_replies_equal_the_workers(big_node, resp):
     reads = [words for key in KEYS for words in reads_of(key)] + [["MGET", *KEYS], ["EXISTS", *KEYS, *KEYS]]
     expected = [from_worker(wire, words) for words in reads]
     assert [wire.raw_call(*words) for words in reads] == expected
-    # In a pipeline the keys come from the lookahead. An error would send the reads after it to the workers.
+    # In a pipeline the reads share a snapshot. An error would send the reads after it to the workers.
     valid = [(words, reply) for words, reply in zip(reads, expected) if not reply.startswith(b"-")]
     assert wire.pipeline([words for words, _ in valid], wire.raw) == [reply for _, reply in valid]
 

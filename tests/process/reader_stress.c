@@ -273,7 +273,9 @@ static bool read_collection(const struct arena_view *view, struct rng *rng)
 	struct read_lookup lookup = { .view = view };
 	uint64_t seq, v = 0;
 	key_name(&lookup.key, name, KEYS + rng_below(rng, COLLECTIONS));
-	arena_read_prefetch(&lookup, 1, 0);
+	struct read_entry entry;
+	const struct read_entry *found;
+	(void)arena_read_entries(&lookup, 1, 0, 0, &entry, &found);
 	bool has_begun = arena_read_begin(view, lookup.key.partition, &seq);
 	enum collection_check check = check_collection(view, &lookup.key, rng_u64(rng), &v);
 	if (!has_begun || !arena_read_is_valid(view, lookup.key.partition, seq))

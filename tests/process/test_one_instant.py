@@ -57,7 +57,7 @@ def test_a_direct_read_takes_its_time_inside_the_snapshot(make_cluster, tmp_path
         return process_state(pid) == "T"
 
     try:
-        with step_kill_in_background("--pid", pid, "--at", cluster.function_address("proxy", 0, "arena_read_prefetch"),
+        with step_kill_in_background("--pid", pid, "--at", cluster.function_address("proxy", 0, "direct_read"),
                                      "--steps", 0, "--signal", int(signal.SIGSTOP)):
             wire.send("MGET", *keys)
             await_event("the proxy has stopped", has_stopped_in_mget)

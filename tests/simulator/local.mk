@@ -26,6 +26,7 @@ EXTRA_DIST += \
 	tests/simulator/__main__.py \
 	tests/simulator/applications/__init__.py \
 	tests/simulator/applications/base.py \
+	tests/simulator/applications/bursts.py \
 	tests/simulator/applications/caches.py \
 	tests/simulator/applications/churn.py \
 	tests/simulator/applications/counters.py \

@@ -79,7 +79,7 @@ WHOLE_NODE = {"everywhere": False, "program": "all", "links": "all"}
 
 USUAL_APPLICATIONS = ["objects", "transactions", "jobs", "impatient_jobs", "transfers", "ledger", "messages", "expiry", "documents",
                       "merges", "caches", "monitoring", "counters"]
-APPLICATIONS = [*USUAL_APPLICATIONS, "churn", "many_counters", "history"]  # these run where the steps suit them
+APPLICATIONS = [*USUAL_APPLICATIONS, "churn", "many_counters", "history", "bursts"]  # these run where the steps suit them
 # Of the usual ones. Cross-shard transactions make the shards lose the same writes, and so hide a hole.
 APPLICATION_COUNTS = {"failovers": [1, 2], "disks": [0, 1, 2, 4]}
 # It loses jobs at a close, keeps no order between connections, keeps removed elements in a state sync, and its copies are no prefixes.
@@ -197,7 +197,10 @@ def _draw_round(rng, mode, theme, setup):
         applications.add(rng.choice(["counters", "many_counters", "many_counters"]))
     if allows("history") and (mode.is_cluster or setup["follower"] or any(step["do"] in MAKE_COPIES for step in steps)):
         applications.add("history")
-    return {"seed": rng.getrandbits(16), "applications": sorted(applications), "steps": steps}
+    seed = rng.getrandbits(16)
+    if seed % 3 == 0:
+        applications.add("bursts")
+    return {"seed": seed, "applications": sorted(applications), "steps": steps}
 
 
 def draw(seed, mode_name=None, theme=None):

@@ -37,6 +37,7 @@ BUGS = [
     Bug("departed.hangups", "single", "operations", "job-lost", "impatient_jobs"),
     Bug("log.reply", "single", "disks", "serial-order", "transactions appendfsync=always sync=0.03 power_failure"),
     Bug("waiters.commit", "single", "operations", "job-repeated", "jobs shards=1"),
+    Bug("run.rollback", "single", "operations", "burst", "bursts one_step"),
     Bug("takeover.decision", "single", "processes", "atomicity", "transfers kill:worker:3 one_step"),
     Bug("takeover.warm", "cache", "operations", "old-data", "later_round upgrade"),
     Bug("takeover.wal", "single", "operations", "export", "objects restart:worker one_step"),

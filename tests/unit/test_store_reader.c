@@ -54,6 +54,14 @@ static void assert_result(unsigned db, const char *name, enum read_result expect
 	ck_assert_uint_eq(out.len, 7);
 }
 
+static void read_in_stages(struct key k)
+{
+	struct read_entry entry;
+	const struct read_entry *found;
+	(void)arena_read_entries(&(struct read_lookup){ k, 0, &view }, 1, 0, TEST_NOW_MS, &entry,
+				 &found);
+}
+
 START_TEST(test_values)
 {
 	static const size_t lengths[] = { 0, 1, 7, 8, 9, 44, 45, 192, 193, 1000, 16383, 16384 };
@@ -341,7 +349,7 @@ START_TEST(test_garbage)
 				     (uintptr_t)store.sh.arena + rng_below(&rng, store.bytes) };
 		*target = kinds[rng_below(&rng, 3)];
 		for (unsigned j = 0; j < 4; j++) {
-			arena_read_prefetch(&(struct read_lookup){ key_of(name), 0, &view }, 1, 0);
+			read_in_stages(key_of(name));
 			(void)read_key(0, name, TEST_NOW_MS);
 			snprintf(name, sizeof(name), "{tag}%u", (unsigned)rng_below(&rng, 3000));
 		}
@@ -404,7 +412,7 @@ START_TEST(test_collections)
 					     (uintptr_t)e + 16 * rng_below(&rng, 1 << 14),
 					     (uintptr_t)block };
 			*target = kinds[rng_below(&rng, 4)];
-			arena_read_prefetch(&(struct read_lookup){ .key = k, .view = &view }, 1, 0);
+			read_in_stages(k);
 			(void)check_collection(&view, &k, i, &seen);
 			*target = good;
 		}

@@ -407,6 +407,12 @@ static inline bool settings_evict_by_access(const struct settings *s)
 	return policy == POLICY_ALLKEYS_LRU || policy == POLICY_VOLATILE_LRU ||
 	       policy == POLICY_ALLKEYS_LFU || policy == POLICY_VOLATILE_LFU;
 }
+
+static inline bool settings_evict_by_frequency(const struct settings *s)
+{
+	return s->maxmemory_policy == POLICY_ALLKEYS_LFU ||
+	       s->maxmemory_policy == POLICY_VOLATILE_LFU;
+}
 /* May maxmemory-policy evict every key? */
 static inline bool settings_is_cache(const struct settings *s)
 {

@@ -173,6 +173,7 @@ struct exec {
 	/* A deferred command of EXEC, whose shard sends the reply to the proxy itself. */
 	bool is_reply_direct;
 	bool is_reply_unused; /* by the calling script, unless it is an error */
+	bool has_scanned;     /* a value of any length, which a short command rarely does */
 	uint8_t reach;        /* enum script_reach; set by EVAL and EVALSHA */
 };
 

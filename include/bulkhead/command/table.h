@@ -106,6 +106,7 @@ enum command_trait {
 	 * reply in place of its name. */
 	TRAIT_RUNS_IN_STEPS = 1u << 18,
 	TRAIT_DEFINES = 1u << 19, /* may change an index or alias; its reply waits for peers */
+	TRAIT_SHORT = 1u << 20,   /* takes about as little time as one with CMD_FAST */
 	TRAIT_AUDITED = 1u << 23, /* the audit log records each call */
 	/* Proxy commands that run before the key commands that follow them in MULTI (ADR 166). */
 	TRAIT_SHOWS_EFFECTS = 1u << 28, /* it changes nothing, and would show what they do */
@@ -256,6 +257,21 @@ void command_hide_from(unsigned count);
 static inline bool command_is_logged(const struct command *cmd)
 {
 	return (cmd->flags & (CMD_WRITE | CMD_SCRIPT)) != 0;
+}
+
+/* Short commands that run together are timed together. Each is charged the mean, up to this limit,
+ * and the last one takes the rest. So only the last one can enter the slow log. */
+enum { COMMAND_SHARE_MAX_US = 20 };
+
+static inline uint64_t command_time_share(uint64_t ns, unsigned commands)
+{
+	const uint64_t mean = ns / commands;
+	return mean < COMMAND_SHARE_MAX_US * 1000ull ? mean : COMMAND_SHARE_MAX_US * 1000ull;
+}
+
+static inline bool command_may_share_time(int64_t slowlog_us)
+{
+	return slowlog_us < 0 || slowlog_us > COMMAND_SHARE_MAX_US;
 }
 
 /* Returns true if it pops from its first key and pushes to its second. */

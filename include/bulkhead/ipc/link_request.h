@@ -24,6 +24,7 @@
 #include "bulkhead/base/arg.h"
 #include "bulkhead/base/fault.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/base/short.h"
 #include "bulkhead/ipc/link_layout.h"
 
 /* ---- producing (proxy) ---- */
@@ -134,6 +135,21 @@ static inline struct request_head *request_writer_reserve(struct request_writer 
 /* Writes the body of `argc` arguments; `bytes` is request_body_bytes() of them. */
 void request_body_write(void *body, uint32_t bytes, const struct request_source *args,
 			uint32_t argc);
+
+/* The same for arguments that are all shorter than REQUEST_INLINE_MAX. */
+static inline void request_body_write_inline(void *body, const struct arg *argv, uint32_t argc)
+{
+	struct request_arg *table = body;
+	uint8_t *to = (uint8_t *)(table + argc);
+
+	for (const struct arg *a = argv; a < argv + argc; a++) {
+		const uint32_t len = a->len;
+
+		*table++ = (struct request_arg){ len, 0 };
+		short_copy(to, a->ptr, len);
+		to += len;
+	}
+}
 
 /* Reserves and writes one record: `head` as given except `bytes`, which is computed. The caller has
  * put the size of the body into head->body_bytes (request_body_bytes()). With head->body_unit 0 the

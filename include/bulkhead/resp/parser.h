@@ -23,6 +23,8 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+#include "bulkhead/base/arg.h"
+
 struct buf;
 
 /* Bytes of an inline request before its LF, and of the line of a count or length before its CR. */
@@ -121,6 +123,16 @@ void resp_parser_fini(struct resp_parser *p);
  * RESP_BIG asks for memory, again and again until it is given.
  */
 enum resp_result resp_parse(struct resp_parser *p, char *data, size_t len);
+
+/* Returns true if no command has been begun, so that the next one may go to resp_parse_short(). */
+bool resp_parser_is_between(const struct resp_parser *p);
+
+/*
+ * Parses a complete multibulk command with at most *argc arguments of at most `arg_bytes_max` each,
+ * and sets *argc. Returns its length, or 0 for anything else, which resp_parse() has to judge.
+ */
+size_t resp_parse_short(const char *data, size_t len, uint32_t arg_bytes_max, struct arg *argv,
+			uint32_t *argc);
 
 /*
  * After RESP_BIG: lends p->big_len + RESP_BIG_TAIL bytes at `memory` to the argument. Call

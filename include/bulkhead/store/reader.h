@@ -28,7 +28,7 @@ enum {
 	READ_PACK_MAX = 8 << 10,
 	READ_PACK_PADDING = 16,
 	READ_RANGE_MAX = 128,   /* elements */
-	READ_PREFETCH_MAX = 16, /* lookups whose cache misses overlap */
+	READ_TOGETHER_MAX = 32, /* lookups whose cache misses overlap */
 };
 
 enum read_result {
@@ -85,7 +85,7 @@ struct read_bound {
 struct read_lookup {
 	struct key key;
 	unsigned shard;
-	const struct arena_view *view; /* NULL: the shard is unavailable */
+	const struct arena_view *view;
 };
 
 /* Waits briefly for a transaction that changes the partition. Returns false if it does not end. */
@@ -95,11 +95,15 @@ bool arena_read_includes(const struct arena_view *view, uint64_t horizon);
 /* Is the partition unchanged since arena_read_begin()? */
 bool arena_read_is_valid(const struct arena_view *view, unsigned partition, uint64_t seq);
 
-/* Brings what the lookups will need into the cache. Needs no arena_read_begin(). */
-void arena_read_prefetch(const struct read_lookup *lookups, unsigned count, unsigned db);
 /* An expired key and a hash with expiring fields give READ_ASK. */
 enum read_result arena_read_entry(const struct arena_view *view, unsigned db, const struct key *k,
 				  uint64_t now_ms, struct read_entry *ret);
+
+/* The same for several keys, which is faster. Sets each of `found` to its entry, or to NULL for an
+ * absent key. Returns how many keys come before the first READ_ASK. */
+unsigned arena_read_entries(const struct read_lookup *lookups, unsigned count, unsigned db,
+			    uint64_t now_ms, struct read_entry *entries,
+			    const struct read_entry **found);
 
 /* In the functions below, false means READ_ASK. */
 

@@ -136,8 +136,8 @@ static bool is_needed_for(const struct mesh *m, unsigned p)
 	return is_needed;
 }
 
-/* In strong mode the winner needs the workers of a majority, whoever it is, until it serves. A node that alone has
- * lost the primary causes no election. */
+/* In strong mode the winner needs the workers of a majority, whoever it is, until it serves. A node
+ * that alone has lost the primary causes no election. */
 static bool is_voting(const struct mesh *m)
 {
 	bool has_free_peer = false;

@@ -389,6 +389,13 @@ static void note(struct client *c, enum acl_verdict verdict, const struct comman
 			    .object = verdict == ACL_DENIED_COMMAND ? name : *object });
 }
 
+bool users_allow(const struct client *c, const struct command *cmd, uint32_t argc,
+		 const struct arg *argv)
+{
+	uint32_t index = 0;
+	return judge(c, cmd, argc, argv, &index) == ACL_ALLOWED;
+}
+
 const char *users_refusal(struct client *c, const struct command *cmd, uint32_t argc,
 			  const struct arg *argv)
 {

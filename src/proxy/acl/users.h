@@ -44,7 +44,10 @@ bool users_are_open(void);
  * NULL. It goes into the log of ACL LOG. */
 const char *users_refusal(struct client *c, const struct command *cmd, uint32_t argc,
 			  const struct arg *argv);
-/* The same about a command that was allowed when it was queued by MULTI; without the log. */
+/* The verdict alone, without the log. */
+bool users_allow(const struct client *c, const struct command *cmd, uint32_t argc,
+		 const struct arg *argv);
+/* The error for a command that was allowed when it was queued by MULTI; without the log. */
 const char *users_refusal_by_exec(const struct client *c, const struct command *cmd, uint32_t argc,
 				  const struct arg *argv);
 

@@ -9,6 +9,7 @@
  */
 #include <errno.h>
 #include <stdio.h>
+#include <limits.h>
 #include <string.h>
 
 #include "bulkhead/base/log.h"
@@ -42,6 +43,7 @@
 
 /* Arguments under way may take 1/n of the slab. */
 enum { BIG_SLAB_SHARE = 4 };
+enum { FIRST_PART = 32 }; /* commands; see publish_part() */
 
 /* A read buffer that is longer, because of what a waiting client has sent, is not kept. */
 enum { SPARE_BYTES_MAX = 4 * PROXY_READ_BYTES };
@@ -373,11 +375,24 @@ static void return_memory(struct client *c)
 
 /* Lets the workers begin with a long pipeline while the rest is parsed. The parts double, because
  * each costs a ticket and wake-ups. With many clients, the workers have other work meanwhile. */
-static void publish_part(unsigned steps)
+static void publish_part(unsigned steps, unsigned *next_part)
 {
-	enum { FIRST_PART = 32 };
-	if (steps >= FIRST_PART && (steps & (steps - 1)) == 0 && !coalesce_has_many_clients())
+	if (steps < *next_part)
+		return;
+	*next_part = 2 * steps;
+	if (!coalesce_has_many_clients())
 		shards_ring_bells();
+}
+
+/* Runs a window of commands, or else one step. Returns how many, or 0 if nothing can be done now.
+ * A window is about twice as long as the last one that ran, so that little is parsed in vain. */
+static unsigned advance(struct client *c, unsigned *window)
+{
+	const unsigned n = !c->is_holding && resp_parser_is_between(&c->parser)
+				   ? dispatch_window(c, *window)
+				   : 0;
+	*window = n > 0 ? 2 * n + 2 : 1;
+	return n > 0 ? n : step(c);
 }
 
 /* The buffer must not move while a held command points into it, or a retry may return to it. */
@@ -424,7 +439,7 @@ void client_deadline_cron(void)
 void client_process(struct client *c)
 {
 	size_t before = client_owed(c);
-	unsigned steps = 0;
+	unsigned steps = 0, next_part = FIRST_PART, window = UINT_MAX;
 	dispatch_begin();
 	if (c->speculation.is_active && !c->first)
 		pipeline_end_speculation(c);
@@ -440,10 +455,11 @@ void client_process(struct client *c)
 		} else if (!c->is_holding && must_give_way(c, before)) {
 			c->waits_for = WAIT_FOR_TURN;
 			client_park(c);
-		} else if (step(c)) {
-			publish_part(++steps);
 		} else {
-			break;
+			const unsigned n = advance(c, &window);
+			if (n == 0)
+				break;
+			publish_part(steps += n, &next_part);
 		}
 	}
 	size_t owed = client_owed(c);

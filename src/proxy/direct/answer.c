@@ -34,14 +34,17 @@ static bool append_pieces(const struct answer *a, const struct read_text *t)
 }
 
 /* Writes the text, or nil if it is absent. */
-static bool write_text(const struct answer *a, enum read_result result, const struct read_text *t)
+static inline bool write_text(const struct answer *a, enum read_result result,
+			      const struct read_text *t)
 {
 	if (result != READ_FOUND) {
 		resp_write_nil(a->out, a->resp);
 		return result == READ_ABSENT;
 	}
 	resp_write_bulk_head(a->out, t->len);
-	if (!append_pieces(a, t))
+	if (!(t->len <= READ_VALUE_MAX && a->out->len + t->len <= ANSWER_SHORT_BYTES
+		      ? arena_read_append(t, a->out)
+		      : append_pieces(a, t)))
 		return false;
 	buf_append(a->out, "\r\n", 2);
 	return true;

@@ -52,6 +52,18 @@ static inline bool batch_cannot_link(const struct client *c, uint64_t shards)
  * that no copy has what follows here without what precedes there. Fails like batch_join(). */
 bool batch_link(struct client *c, unsigned shard, uint32_t record_bytes);
 
+/* Orders a record for the shard after c's previous request, and a write after c's previous one in
+ * the WALs too. Fails like batch_join(). */
+static inline bool batch_keep_order(struct client *c, const struct command *cmd, unsigned shard,
+				    uint32_t record_bytes)
+{
+	if (batch_is_needed(c, 1ull << shard) &&
+	    !(batch_cover_previous(c) && batch_join(c, shard, record_bytes)))
+		return false;
+	return !batch_needs_link(c, 1ull << shard) || !command_is_logged(cmd) ||
+	       batch_link(c, shard, record_bytes);
+}
+
 /* Publishes the record just written, or stages it if the shard is in the open batch. */
 static inline void batch_submit_quietly(struct shard_link *l)
 {

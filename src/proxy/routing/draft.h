@@ -50,16 +50,4 @@ const char *draft_size_refusal(const struct draft *drafts, unsigned n);
 bool draft_secure(struct client *c, struct draft *drafts, unsigned n, struct blocks *t,
 		  unsigned *waits_for);
 
-/* Orders the draft after c's previous request, and a write after c's previous one in the WALs too.
- * False: c must be parked. */
-static inline bool draft_keep_order(struct client *c, const struct command *cmd,
-				    const struct draft *d)
-{
-	if (batch_is_needed(c, 1ull << d->shard) &&
-	    !(batch_cover_previous(c) && batch_join(c, d->shard, draft_record_bytes(d))))
-		return false;
-	return !batch_needs_link(c, 1ull << d->shard) || !command_is_logged(cmd) ||
-	       batch_link(c, d->shard, draft_record_bytes(d));
-}
-
 #endif

@@ -129,9 +129,9 @@ static void mark_in_group(uint64_t *mark, unsigned shard)
 	*mark = IN_GROUP;
 }
 
-void queued_note_key(const struct command *cmd, unsigned shard, const struct arg *key)
+void queued_note_key(const struct command *cmd, unsigned shard, const struct key *key)
 {
-	const uint64_t hash = hash_bytes(key->ptr, key->len), at = hash % KEY_MARKS;
+	const uint64_t hash = key->hash, at = hash % KEY_MARKS;
 	add_written(shard, at, key_bit(hash));
 	mark_in_ring(&marks[shard].latest, shard);
 	mark_in_ring(&marks[shard].keys[QUEUED_WRITE][at], shard);

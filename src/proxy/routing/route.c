@@ -31,8 +31,8 @@
 #include "routing/route.h"
 #include "routing/scripts.h"
 #include "routing/shards.h"
+#include "routing/single.h"
 #include "routing/undeclared.h"
-#include "session/replicaof.h"
 #include "session/session.h"
 #include "stats/slowlog.h"
 
@@ -96,16 +96,6 @@ static void refuse(struct client *c, const struct command *cmd, uint32_t flags, 
 		client_error(c, text);
 }
 
-static uint16_t request_flags(const struct client *c)
-{
-	uint16_t flags = (c->flags & CLIENT_NO_TOUCH) ? REQUEST_NO_TOUCH : 0;
-	if (c->flags & CLIENT_TRACKS)
-		flags |= REQUEST_TRACKS;
-	if (replicaof_is_read_only(c))
-		flags |= REQUEST_READ_ONLY;
-	return debug_is_allowed(c) ? flags | REQUEST_MAY_DEBUG : flags;
-}
-
 /* `flags` (enum command_flag) are those of what is run. What scripts call is judged by their
  * worker, so the rules of a restricted user go with them, as one more argument. */
 static bool needs_rules(const struct client *c, uint32_t flags)
@@ -135,7 +125,7 @@ static inline struct request_head head_for(const struct client *c, const struct 
 		.client_id = c->id,
 		.db = (uint16_t)c->db,
 		.resp = (uint8_t)c->resp,
-		.flags = request_flags(c) | (needs_rules(c, flags) ? REQUEST_HAS_RULES : 0),
+		.flags = single_flags(c) | (needs_rules(c, flags) ? REQUEST_HAS_RULES : 0),
 	};
 }
 
@@ -174,28 +164,20 @@ static enum dispatch_result route_member(struct client *c, const struct command 
 /* ---- one shard ---- */
 
 /* Sends the draft, for which everything is secured. */
-static inline struct pending *send_single(struct client *c, const struct command *cmd,
-					  uint32_t flags, const struct draft *d, bool is_quiet,
-					  struct request_head *ret_head)
+static struct pending *send_single(struct client *c, const struct command *cmd, uint32_t flags,
+				   const struct draft *d, bool is_quiet,
+				   struct request_head *ret_head)
 {
-	struct pending *p = pending_create(c, cmd, 1);
+	struct pending *p = single_begin(c, cmd, d->shard);
 	*ret_head = head_for(c, cmd, flags, p);
 	ret_head->kind = REQUEST_SINGLE;
-	ret_head->shards = p->shard_mask = 1ull << d->shard;
+	ret_head->shards = p->shard_mask;
 	ret_head->order = shards_stamp(d->shard);
 	if (cmd->flags & CMD_BLOCKING)
 		ret_head->arrival_us = blocked_arrival(c);
-	c->busy_shards |= p->shard_mask;
-	if (command_is_logged(cmd)) {
-		c->written_shards |= p->shard_mask;
-		batch_note_write(c, p->shard_mask);
-	}
-	c->last_shards = p->shard_mask;
-	c->is_last_ordered = proxy.shards[d->shard].batch_begin != NULL;
 	ret_head->flags |= is_quiet ? REQUEST_QUIET : 0;
 	put(d, ret_head);
 	ret_head->flags &= (uint16_t)~REQUEST_QUIET; /* a resent command wakes its worker */
-	proxy_stats()->commands_processed++;
 	return p;
 }
 
@@ -252,7 +234,8 @@ static enum dispatch_result route_to_one(struct client *c, const struct command 
 	c->waits_for = shard;
 	if (may_wait && blocked_must_queue(shard))
 		return DISPATCH_PARK;
-	if (!draft_keep_order(c, cmd, &d) || !draft_secure(c, &d, 1, &t, &c->waits_for))
+	if (!batch_keep_order(c, cmd, shard, draft_record_bytes(&d)) ||
+	    !draft_secure(c, &d, 1, &t, &c->waits_for))
 		return DISPATCH_PARK;
 	struct request_head head;
 	const struct peek *empty = may_wait ? peek_if_quiet(c, cmd, shard, argc, argv) : NULL;
@@ -298,41 +281,7 @@ enum dispatch_result route_confined(struct client *c, const struct command *cmd,
 	return note_queued(c, route_to_one(c, cmd, cmd->flags, shard, argc, argv, true));
 }
 
-/* Most commands: one key, a short record, a shard that takes it now. False: this is another one,
- * and nothing has been done. */
-static bool route_plain(struct client *c, const struct command *cmd, uint32_t argc,
-			const struct arg *argv)
-{
-	struct request_source args[ARGS_ON_STACK];
-	struct draft d = { .args = args, .argc = argc };
-	/* SET and BITFIELD have a find_keys only to tell how they use their key. */
-	bool may_have_others = cmd->find_keys && !(cmd->key_flags & KEY_VARIABLE);
-	if (cmd->first_key != 1 || cmd->last_key != 1 || may_have_others || argc < 2 ||
-	    argc > ARGS_ON_STACK || (cmd->flags & (CMD_SCRIPT | CMD_BLOCKING)) ||
-	    (cmd->key_flags & KEY_NOT_KEY) || c->grouping >= GROUPING_NEEDED)
-		return false;
-	for (uint32_t i = 0; i < argc; i++) {
-		if (argv[i].len >= REQUEST_INLINE_MAX)
-			return false;
-		args[i] = (struct request_source){ .data = argv[i].ptr, .len = argv[i].len };
-		d.body_bytes += sizeof(struct request_arg) + argv[i].len;
-	}
-	const unsigned partition = key_partition(argv[1].ptr, argv[1].len);
-	d.shard = partition_shard(partition, proxy.shard_count);
-	if (shards_refusal(d.shard) || !draft_is_inline(&d) ||
-	    batch_cannot_link(c, 1ull << d.shard) || !draft_keep_order(c, cmd, &d) ||
-	    !draft_fits_ring(&d, true))
-		return false;
-	struct request_head head;
-	(void)send_single(c, cmd, cmd->flags, &d, false, &head);
-	if (cmd->flags & CMD_WRITE)
-		queued_note_key(cmd, d.shard, &argv[1]);
-	if ((cmd->traits & TRAIT_SERVES_MOVE))
-		batch_writes.shards |= 1ull << d.shard;
-	else if (cmd->flags & CMD_WRITE)
-		partset_add(&batch_writes.partitions, partition);
-	return true;
-}
+/* ---- one shard, for the proxy itself ---- */
 
 bool route_head(struct pending *p, unsigned shard, const struct request_head *given, uint32_t argc,
 		const struct arg *argv)
@@ -988,7 +937,7 @@ static enum dispatch_result route_by_placement(struct client *c, const struct co
 enum dispatch_result route(struct client *c, const struct command *cmd, uint32_t argc,
 			   const struct arg *argv)
 {
-	if (cmd->where == RUN_ONE && route_plain(c, cmd, argc, argv))
+	if (route_plain_alone(c, cmd, argc, argv))
 		return DISPATCH_DONE;
 	const enum dispatch_result r = route_by_placement(c, cmd, argc, argv);
 	/* The shards' horizons cover a command that was split. */

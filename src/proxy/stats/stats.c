@@ -9,16 +9,22 @@
 
 static uint16_t ns_rest[COMMAND__COUNT]; /* below a microsecond, not counted yet */
 
-uint64_t stats_count_command(const struct command *cmd, uint64_t ns)
+void stats_count_calls(const struct command *cmd, uint64_t ns, unsigned n)
 {
 	struct command_counter *c = &proxy.page->commands[cmd->id];
-	uint64_t with_rest = ns + ns_rest[cmd->id], usec = ns / 1000;
-	c->calls++;
+	const uint64_t with_rest = ns * n + ns_rest[cmd->id];
+	c->calls += n;
 	c->usec += with_rest / 1000;
 	ns_rest[cmd->id] = (uint16_t)(with_rest % 1000);
-	stats_count_latency(cmd, usec);
-	proxy_stats()->commands_processed++;
-	return usec;
+	if (proxy.settings.latency_tracking)
+		proxy.page->latency[cmd->id][latency_bucket(ns / 1000)] += n;
+	proxy_stats()->commands_processed += n;
+}
+
+uint64_t stats_count_command(const struct command *cmd, uint64_t ns)
+{
+	stats_count_calls(cmd, ns, 1);
+	return ns / 1000;
 }
 
 void stats_count_latency(const struct command *cmd, uint64_t usec)

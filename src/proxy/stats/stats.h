@@ -12,6 +12,8 @@ struct command;
 
 /* This proxy has run `cmd` itself, in `ns` nanoseconds. Returns the microseconds. */
 uint64_t stats_count_command(const struct command *cmd, uint64_t ns);
+/* The same for `n` calls of that duration. */
+void stats_count_calls(const struct command *cmd, uint64_t ns, unsigned n);
 /* The time of a command of several parts, each of which its shard has counted otherwise. */
 void stats_count_latency(const struct command *cmd, uint64_t usec);
 /* An error reply goes to a client; `text` is what follows the '-': "CODE words". */

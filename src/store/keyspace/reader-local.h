@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "bulkhead/base/short.h"
 #include "bulkhead/store/reader.h"
 
 #define LOAD(field) __atomic_load_n(&(field), __ATOMIC_RELAXED)
@@ -24,8 +25,27 @@ static inline uint64_t reader_word(const void *at)
 
 /* NULL: there is none, or it may not be read. */
 const struct keyspace_root *reader_root(const struct arena_view *view);
+
+#ifdef __SANITIZE_THREAD__
 void reader_copy(void *own, const void *in_arena, uint64_t len);
 bool reader_equal(const uint8_t *in_arena, const uint8_t *own, uint64_t len);
+#else
+/* The barrier keeps the compiler from reading the arena again instead of the copy. */
+static inline __attribute__((always_inline)) void reader_copy(void *own, const void *in_arena,
+							      uint64_t len)
+{
+	if (__builtin_constant_p(len))
+		memcpy(own, in_arena, len);
+	else
+		short_copy(own, in_arena, len);
+	__asm__ volatile("" : : "r"(own) : "memory");
+}
+
+static inline bool reader_equal(const uint8_t *in_arena, const uint8_t *own, uint64_t len)
+{
+	return short_equal(in_arena, own, len);
+}
+#endif
 
 /* Examines an item whose tag matches. READ_ABSENT continues the search. */
 typedef enum read_result (*reader_match_fn)(const void *item, void *arg);

@@ -25,12 +25,10 @@
  *   - every pointer is checked by arena_may_read() before it is followed: a load can neither fault
  *     nor make the kernel allocate a page for a hole;
  *   - a walk has at most STEPS_MAX steps, whatever the pointers say.
- * Bytes of keys and values are copied by relaxed loads too: in C11 a plain load that races is
- * undefined even if its result is thrown away. Only long values, whose bytes decide nothing, go
- * through libc's memcpy(), which is several times faster. */
+ * Bytes of keys and values decide nothing before (4), and go through memcpy() and memcmp(). In C11
+ * such a race is undefined, so a build for ThreadSanitizer uses relaxed loads for them too. */
 #include "keyspace/reader-local.h"
 
-#include "bulkhead/base/fault.h"
 #include "container/dict-local.h"
 #include "keyspace/entry-local.h"
 
@@ -39,7 +37,6 @@ enum {
 	STEPS_MAX = 64,  /* buckets and items looked at in one lookup */
 	WAIT_SPINS = 16, /* for a transaction to end: they take about a microsecond */
 	LINE_BYTES = 64,
-	LONG_TEXT_BYTES = 512,
 };
 
 /* A key that is searched for, and where the answer goes. */
@@ -49,7 +46,7 @@ struct search {
 	struct read_entry *entry;
 };
 
-/* Copies bytes of the arena, by words where they are aligned. */
+#ifdef __SANITIZE_THREAD__
 void reader_copy(void *own, const void *in_arena, uint64_t len)
 {
 	uint8_t *to = own;
@@ -88,6 +85,7 @@ bool reader_equal(const uint8_t *in_arena, const uint8_t *own, uint64_t len)
 			return false;
 	return true;
 }
+#endif
 
 /* A private copy of the entry's header, but for the stamp. */
 static void load_header(const struct entry *e, struct entry *ret)
@@ -124,29 +122,19 @@ bool arena_read_text(const struct read_entry *e, struct read_text *ret)
 	return true;
 }
 
-static void copy_text(void *own, const struct read_text *text)
-{
-#ifndef __SANITIZE_THREAD__
-	if (text->len >= LONG_TEXT_BYTES) {
-		memcpy(own, text->bytes, text->len);
-		return;
-	}
-#endif
-	reader_copy(own, text->bytes, text->len);
-}
-
 bool arena_read_append(const struct read_text *text, struct buf *out)
 {
 	if (text->len > READ_VALUE_MAX)
 		return false;
 	buf_reserve(out, text->len);
-	copy_text(out->data + out->len, text);
+	reader_copy(out->data + out->len, text->bytes, text->len);
 	out->len += text->len;
 	return true;
 }
 
 /* Copies the header to *head, and checks everything up to the end of an embedded value. */
-static bool load_entry(const struct arena_view *view, const struct entry *e, struct entry *head)
+static inline bool load_entry(const struct arena_view *view, const struct entry *e,
+			      struct entry *head)
 {
 	if (!reader_may_load(view, e, sizeof(*e)))
 		return false;
@@ -162,7 +150,8 @@ static const void *load_block(const struct entry *e, const struct entry *head)
 	return (const void *)(uintptr_t)reader_word(e->rest + entry_pointer_offset(head->flags));
 }
 
-static enum read_result match_entry(const void *item, void *arg)
+static inline __attribute__((always_inline)) enum read_result match_entry(const void *item,
+									  void *arg)
 {
 	const struct entry *e = item;
 	const struct search *s = arg;
@@ -188,8 +177,8 @@ static enum read_result match_entry(const void *item, void *arg)
 }
 
 /* Returns the first bucket for the hash, not checked yet. NULL if the table is torn or absent. */
-static const struct dict_bucket *find_bucket(const struct arena_view *view, const struct dict *d,
-					     uint64_t hash)
+static inline const struct dict_bucket *find_bucket(const struct arena_view *view,
+						    const struct dict *d, uint64_t hash)
 {
 	uint32_t level = LOAD(d->level), split = LOAD(d->split);
 	uint32_t directory_cap = LOAD(d->directory_cap);
@@ -211,8 +200,8 @@ static const struct dict_bucket *find_bucket(const struct arena_view *view, cons
 	return (const struct dict_bucket *)table + index;
 }
 
-static bool load_bucket(const struct arena_view *view, const struct dict_bucket *b,
-			struct dict_bucket *ret)
+static inline bool load_bucket(const struct arena_view *view, const struct dict_bucket *b,
+			       struct dict_bucket *ret)
 {
 	if (!reader_may_load(view, b, sizeof(*b)))
 		return false;
@@ -281,20 +270,23 @@ static const struct db_group *find_group(const struct arena_view *view,
 	return reader_may_load(view, group, sizeof(*group)) ? group : NULL;
 }
 
-static enum read_result find_keys(const struct arena_view *view, unsigned db, unsigned partition,
-				  const struct dict **ret)
+/* Returns the database's keyspaces by partition, or NULL. */
+static struct keyspace *const *find_row(const struct arena_view *view, unsigned db)
 {
 	const struct keyspace_root *root = reader_root(view);
-	if (root == NULL || db >= BH_DBS)
-		return READ_ASK;
-	const struct db_group *group = find_group(view, root, db);
-	if (group == NULL)
-		return READ_ASK;
-	unsigned row = LOAD(group->row_of[db % DB_GROUP]);
+	const struct db_group *group =
+		root != NULL && db < BH_DBS ? find_group(view, root, db) : NULL;
+	const unsigned row = group != NULL ? LOAD(group->row_of[db % DB_GROUP]) : BH_DBS;
 	group = row < BH_DBS ? find_group(view, root, row) : NULL;
-	if (group == NULL)
+	return group != NULL ? group->space[row % DB_GROUP] : NULL;
+}
+
+static inline enum read_result find_keys(const struct arena_view *view, struct keyspace *const *row,
+					 const struct key *k, const struct dict **ret)
+{
+	if (row == NULL || k->len >= ENTRY_KEY_LEN_BIG)
 		return READ_ASK;
-	const struct keyspace *ks = LOAD(group->space[row % DB_GROUP][partition]);
+	const struct keyspace *ks = LOAD(row[k->partition]);
 	if (ks == NULL)
 		return READ_ABSENT;
 	if (!reader_may_load(view, ks, sizeof(*ks)))
@@ -307,83 +299,112 @@ enum read_result arena_read_entry(const struct arena_view *view, unsigned db, co
 				  uint64_t now_ms, struct read_entry *ret)
 {
 	const struct dict *keys = NULL;
-	if (k->len >= ENTRY_KEY_LEN_BIG)
-		return READ_ASK;
-	enum read_result result = find_keys(view, db, k->partition, &keys);
+	enum read_result result = find_keys(view, find_row(view, db), k, &keys);
 	if (result != READ_FOUND)
 		return result;
 	ret->view = view;
 	return reader_find(view, keys, k->hash, match_entry, &(struct search){ k, now_ms, ret });
 }
 
-/* --- prefetching ---------------------------------------------------------------------------- */
+/* --- many keys ------------------------------------------------------------------------------ */
 
-/* Loads the blocks that may be loaded, and sets the others to NULL. As in prefetch.c, the loads
- * have a loop of their own so that they overlap. */
-static void fetch(const struct read_lookup *lookups, const void **blocks, unsigned count,
-		  size_t bytes)
-{
-	for (unsigned i = 0; i < count; i++) {
-		if (blocks[i] && !reader_may_load(lookups[i].view, blocks[i], bytes))
-			blocks[i] = NULL;
-	}
-	for (unsigned i = 0; i < count; i++) {
-		if (blocks[i])
-			(void)__atomic_load_n((const volatile uint8_t *)blocks[i],
-					      __ATOMIC_RELAXED);
-	}
-}
+/* A lookup is a chain of cache misses: bucket, entry, value. Each stage below takes one step for
+ * all keys, so that the misses overlap. A key that needs more is looked up alone at the end. */
 
-static void prefetch_following_lines(const void *block, unsigned lines)
-{
-	for (size_t i = 1; block && i <= lines; i++)
-		__builtin_prefetch((const char *)block + i * LINE_BYTES);
-}
+enum step { STEP_ON, STEP_ABSENT, STEP_ALONE };
 
-/* The item that most likely has the hash, in this bucket or the next. */
-static const void *guess_item(const struct read_lookup *lookup, const struct dict_bucket *b)
-{
-	struct dict_bucket own;
-	for (unsigned i = 0; i < 2 && b && load_bucket(lookup->view, b, &own); i++) {
-		uint64_t match = dict_match(&own, dict_tag(lookup->key.hash));
-		if (match != 0)
-			return dict_item_near(&own, dict_slot(match), b);
-		b = own.is_chained ? dict_item_near(&own, DICT_CHAIN_SLOT, b) : NULL;
-	}
-	return NULL;
-}
+struct stages {
+	const struct read_lookup *lookups;
+	unsigned count;
+	const void *at[READ_TOGETHER_MAX]; /* a bucket, and then an entry */
+	uint8_t step[READ_TOGETHER_MAX];
+};
 
-static void prefetch_group(const struct read_lookup *lookups, unsigned count, unsigned db)
+static void aim_at_buckets(struct stages *s, unsigned db)
 {
-	const void *at[READ_PREFETCH_MAX] = { 0 };
-	for (unsigned i = 0; i < count; i++) {
-		const struct read_lookup *l = &lookups[i];
+	struct keyspace *const *rows[BH_SHARDS_MAX];
+	uint64_t has_row = 0;
+	for (unsigned i = 0; i < s->count; i++) {
+		const struct read_lookup *l = &s->lookups[i];
 		const struct dict *keys = NULL;
-		if (l->view && find_keys(l->view, db, l->key.partition, &keys) == READ_FOUND)
-			at[i] = find_bucket(l->view, keys, l->key.hash);
+		if (!(has_row >> l->shard & 1))
+			rows[l->shard] = find_row(l->view, db);
+		has_row |= 1ull << l->shard;
+		const enum read_result result = find_keys(l->view, rows[l->shard], &l->key, &keys);
+		s->at[i] = result == READ_FOUND ? find_bucket(l->view, keys, l->key.hash) : NULL;
+		s->step[i] = s->at[i] != NULL        ? STEP_ON
+			     : result == READ_ABSENT ? STEP_ABSENT
+						     : STEP_ALONE;
+		__builtin_prefetch(s->at[i]);
 	}
-	fetch(lookups, at, count, sizeof(struct dict_bucket));
-	for (unsigned i = 0; i < count; i++)
-		at[i] = guess_item(&lookups[i], at[i]);
-	fetch(lookups, at, count, sizeof(struct entry));
-	for (unsigned i = 0; i < count; i++)
-		prefetch_following_lines(at[i], 2);
-	for (unsigned i = 0; i < count; i++) {
-		struct entry head;
-		bool is_loaded = at[i] && load_entry(lookups[i].view, at[i], &head);
-		at[i] = is_loaded ? load_block(at[i], &head) : NULL;
-	}
-	fetch(lookups, at, count, 1);
-	for (unsigned i = 0; i < count; i++)
-		prefetch_following_lines(at[i], 4);
 }
 
-FAULT_FUNCTION void arena_read_prefetch(const struct read_lookup *lookups, unsigned count,
-					unsigned db)
+/* Moves to the item that most likely has the hash, in this bucket or the next. */
+static enum step guess_item(const struct read_lookup *l, const void **at)
 {
-	for (unsigned i = 0; i < count; i += READ_PREFETCH_MAX)
-		prefetch_group(lookups + i,
-			       count - i < READ_PREFETCH_MAX ? count - i : READ_PREFETCH_MAX, db);
+	const struct dict_bucket *b = *at;
+	struct dict_bucket own;
+	for (unsigned i = 0; i < 2 && load_bucket(l->view, b, &own); i++) {
+		const uint64_t match = dict_match(&own, dict_tag(l->key.hash));
+		if (match != 0) {
+			*at = dict_item_near(&own, dict_slot(match), b);
+			__builtin_prefetch(*at);
+			__builtin_prefetch((const char *)*at + LINE_BYTES);
+			return STEP_ON;
+		}
+		if (!own.is_chained)
+			return STEP_ABSENT;
+		b = dict_item_near(&own, DICT_CHAIN_SLOT, b);
+	}
+	return STEP_ALONE;
+}
+
+static void prefetch_value(const struct read_entry *e)
+{
+	enum { LINES = 4 };
+	for (size_t i = 0; e->block != NULL && i < LINES; i++)
+		__builtin_prefetch((const char *)e->block + i * LINE_BYTES);
+}
+
+static unsigned read_together(struct stages *s, unsigned db, uint64_t now_ms,
+			      struct read_entry *entries, const struct read_entry **found)
+{
+	aim_at_buckets(s, db);
+	for (unsigned i = 0; i < s->count; i++) {
+		if (s->step[i] == STEP_ON)
+			s->step[i] = (uint8_t)guess_item(&s->lookups[i], &s->at[i]);
+	}
+	for (unsigned i = 0; i < s->count; i++) {
+		const struct read_lookup *l = &s->lookups[i];
+		struct read_entry *e = &entries[i];
+		enum read_result result = READ_ABSENT;
+		e->view = l->view;
+		if (s->step[i] == STEP_ON)
+			result = match_entry(s->at[i], &(struct search){ &l->key, now_ms, e });
+		if (result == READ_ABSENT && s->step[i] != STEP_ABSENT)
+			result = arena_read_entry(l->view, db, &l->key, now_ms, e);
+		if (result == READ_ASK)
+			return i;
+		found[i] = result == READ_FOUND ? e : NULL;
+		if (result == READ_FOUND)
+			prefetch_value(e);
+	}
+	return s->count;
+}
+
+unsigned arena_read_entries(const struct read_lookup *lookups, unsigned count, unsigned db,
+			    uint64_t now_ms, struct read_entry *entries,
+			    const struct read_entry **found)
+{
+	struct stages s;
+	for (unsigned done = 0; done < count; done += s.count) {
+		s.lookups = lookups + done;
+		s.count = count - done < READ_TOGETHER_MAX ? count - done : READ_TOGETHER_MAX;
+		const unsigned n = read_together(&s, db, now_ms, entries + done, found + done);
+		if (n < s.count)
+			return done + n;
+	}
+	return count;
 }
 
 /* --- the sequence lock ---------------------------------------------------------------------- */

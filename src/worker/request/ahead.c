@@ -2,17 +2,22 @@
 #include "request/ahead.h"
 
 #include <string.h>
+#include <sys/param.h>
 
 #include "bulkhead/base/hash.h"
+#include "bulkhead/base/short.h"
 #include "bulkhead/command/table.h"
 
-/* Each record keeps the memory of its longest body, and all should fit the cache. */
-enum { BODY_BYTES_MAX = 2560 };
+/* All bodies should fit the cache. The second limit includes the vector of arguments. */
+enum { BODY_BYTES_MAX = 2560, LOADED_BYTES_MAX = 8 << 10 };
+_Static_assert(BODY_BYTES_MAX / sizeof(struct request_arg) * sizeof(struct arg) + BODY_BYTES_MAX <=
+		       LOADED_BYTES_MAX,
+	       "request_body_load() never allocates here");
 
 static void add_key(struct ahead *a, unsigned db, const struct arg *name, uint64_t element_hash)
 {
 	struct key *k = &a->key[a->key_count];
-	if (k > a->key && k[-1].len == name->len && memcmp(k[-1].ptr, name->ptr, name->len) == 0) {
+	if (k > a->key && k[-1].len == name->len && short_equal(k[-1].ptr, name->ptr, name->len)) {
 		*k = k[-1];
 		k->ptr = name->ptr;
 	} else {
@@ -45,13 +50,18 @@ static void add_keys(struct ahead *a, const struct ahead_record *rec)
 static void load(struct ahead *a, struct ahead_record *rec)
 {
 	const struct request_head *head = &rec->head;
+	rec->body.memory = a->bodies + a->body_bytes;
+	rec->body.capacity = LOADED_BYTES_MAX;
 	rec->is_loaded = head->kind != REQUEST_SAMPLE && head->command < COMMAND__COUNT &&
 			 head->argc > 0 && head->body_bytes <= BODY_BYTES_MAX &&
 			 request_body_load(a->reader, rec->position, head, &rec->body) &&
 			 rec->body.is_private;
 	rec->hashed = a->key + a->key_count;
-	if (rec->is_loaded)
+	if (rec->is_loaded) {
+		a->body_bytes += head->argc * sizeof(struct arg) +
+				 roundup(head->body_bytes, _Alignof(struct arg));
 		add_keys(a, rec);
+	}
 	rec->hashed_end = a->key + a->key_count;
 }
 
@@ -59,7 +69,9 @@ static void load(struct ahead *a, struct ahead_record *rec)
 static enum ring_result read_on(struct ahead *a, uint64_t tail, uint64_t position)
 {
 	a->count = a->next = a->key_count = 0;
-	while (a->count < AHEAD_RECORDS && a->key_count < PREFETCH_MAX / 2) {
+	a->body_bytes = 0;
+	while (a->count < AHEAD_RECORDS && a->key_count < PREFETCH_MAX / 2 &&
+	       a->body_bytes + LOADED_BYTES_MAX <= AHEAD_BODIES_BYTES) {
 		struct ahead_record *rec = &a->record[a->count];
 		enum ring_result found = request_ring_next(a->reader, tail, &position, &rec->head);
 		if (found != RING_RECORD)

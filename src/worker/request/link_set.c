@@ -164,6 +164,8 @@ static void adopt(struct worker *w, struct link *l)
 		reset_position(w, l);
 	}
 	l->scan_position = pos->applied;
+	/* The commit of a run may have ended the predecessor. Alone, the request to blame shows. */
+	l->alone_until = request_reader_tail(&l->reader);
 	struct reply_ring *ring = &w->replies->ring[l->slot][l->index];
 	if (ring->generation != l->generation)
 		reply_ring_begin(w->replies, l->slot, l->generation);

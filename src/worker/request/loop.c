@@ -138,16 +138,18 @@ static unsigned serve_link(struct worker *w, struct link *l, bool *blocked)
 			}
 		}
 		bool is_blocked = false;
+		unsigned taken = 1;
 		if (request_is_marker(head))
 			is_blocked = !pass_marker(w, l, head, position);
 		else if (prepare(w, l, head, &is_blocked))
-			serve_request(w, l, head, position, false);
+			taken = serve_run(w, l, head, position);
 		if (is_blocked) {
 			*blocked = true;
 			break;
 		}
-		if (++n % WORKER_PUBLISH_EVERY == 0)
+		if (n % WORKER_PUBLISH_EVERY + taken >= WORKER_PUBLISH_EVERY)
 			serve_publish(w, l);
+		n += taken;
 	}
 	w->busy_ns += w->last_ns - begin_ns;
 	ahead_forget(&w->ahead);

@@ -222,6 +222,11 @@ __attribute__((noinline)) static bool check_request(struct exec *x, uint64_t mon
 	return true;
 }
 
+bool ownership_leads_all(void)
+{
+	return still_leads(worker->last_ns / 1000000);
+}
+
 bool ownership_refuses(struct exec *x)
 {
 	const uint64_t mono_ms = worker->last_ns / 1000000;

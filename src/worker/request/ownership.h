@@ -26,7 +26,10 @@ bool ownership_may_write_all(void);
 /* With checks_ownership, before each request. Returns true if it has answered TRYAGAIN or
  * READONLY. */
 bool ownership_refuses(struct exec *x);
-/* After that. Returns true for a read that may touch a closed partition (ADR 171). */
+/* Returns true if that would let any request pass, since this node is the primary of all keys. */
+bool ownership_leads_all(void);
+/* After ownership_refuses(). Returns true for a read that may touch a closed partition
+ * (ADR 171). */
 bool ownership_may_show_part(const struct exec *x, const struct request_head *head);
 /* With checks_ownership, before each command of a script. Returns an error, or NULL. */
 const char *ownership_script_refusal(const struct exec *x);

@@ -155,5 +155,11 @@ bool reply_tell(struct worker *w, struct link *l, struct reply_head *head,
 
 bool reply_has_room(struct worker *w, const struct link *l, uint64_t len)
 {
-	return fits_inline(w, l, room_of(w, l, link_position(w, l)), len);
+	return reply_has_room_at(w, l, link_position(w, l)->reply_tail, len);
+}
+
+bool reply_has_room_at(struct worker *w, const struct link *l, uint64_t tail, uint64_t len)
+{
+	return fits_inline(w, l, reply_ring_room(w->replies, tail, reply_head_load(l->reader.ring)),
+			   len);
 }

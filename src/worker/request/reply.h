@@ -20,5 +20,7 @@ bool reply_tell(struct worker *w, struct link *l, struct reply_head *head,
 
 /* Could reply_tell() write a payload of `len` bytes into the ring itself now? */
 bool reply_has_room(struct worker *w, const struct link *l, uint64_t len);
+/* The same if the ring ended at `tail`. */
+bool reply_has_room_at(struct worker *w, const struct link *l, uint64_t tail, uint64_t len);
 
 #endif

@@ -3,6 +3,8 @@
  *   load (private copy, validated once) → tx_begin → handler → reply record → positions → tx_commit
  * → publish
  *
+ * Short requests repeat the handler and the reply record within one transaction (request/run.h).
+ *
  * The reply is written behind reply_tail before the commit, where nobody looks; the commit makes
  * effects, position and reply tail permanent together; publishing comes after it. So a kill at any
  * instruction leaves either nothing of the request or all of it, and the successor publishes what
@@ -15,6 +17,7 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/fault.h"
+#include "bulkhead/base/log.h"
 #include "bulkhead/command/overtaken.h"
 #include "bulkhead/command/transaction.h"
 #include "bulkhead/store/keyspace.h"
@@ -35,6 +38,7 @@
 #include "request/placed.h"
 #include "request/publish.h"
 #include "request/rules.h"
+#include "request/run.h"
 #include "request/serve.h"
 #include "request/steps.h"
 #include "wal/log.h"
@@ -167,10 +171,16 @@ static void finish(struct worker *w, struct link *l, const struct request_head *
 		log_note_client(w, head->client_id);
 	if (x->needs_all)
 		flags = REPLY_IS_RETRY | (x->assumed_end != 0 ? 0 : REPLY_NEEDS_ALL);
+	if (w->run.count > 0)
+		run_close(w, l);
 	uint32_t usec = serve_record(w, l, head, position, x, flags);
+	if (w->run.count > 0)
+		run_disown(w);
 	FAULT_POINT("worker.before_commit");
 	tx_commit(&w->shard);
 	FAULT_POINT("worker.after_commit");
+	if (w->run.count > 0)
+		run_count(w);
 	if (flags && w->waiting.is_waiting && !l->is_dead && !l->is_broken)
 		waiters_add(w, l, head, x);
 	else if ((head->flags & REQUEST_NARROWED) && !x->needs_all)
@@ -273,6 +283,10 @@ struct attempt {
 static void conclude(const struct attempt *a)
 {
 	struct shard *sh = &a->w->shard;
+	if (a->w->run.count > 0 && (a->x->is_aborted || a->x->needs_all || a->x->is_foreign)) {
+		run_abandon(a->w, a->l, a->position + a->head->bytes);
+		return;
+	}
 	if (a->x->is_aborted || a->x->needs_all) {
 		tx_rollback(sh);
 		tx_begin(sh);
@@ -291,9 +305,16 @@ static void conclude(const struct attempt *a)
 /* Up to the commit, for the blocks that it frees take undo as well. */
 static void attempt(void *arg)
 {
-	const struct attempt *a = arg;
+	struct attempt *a = arg;
 	if (a->is_admitted) {
 		command_handler(a->x->cmd->id)(a->x);
+		for (const struct ahead_record *next;
+		     (next = run_next(a->w, a->l, a->head, a->x)) != NULL;) {
+			run_advance(a->w, a->l, a->head, next, a->x);
+			a->head = &next->head;
+			a->position = next->position;
+			command_handler(a->x->cmd->id)(a->x);
+		}
 		exec_track(a->x);
 		if (a->x->assumed_end != 0)
 			narrowed_validate(a->w, a->l, a->head, a->x);
@@ -351,6 +372,8 @@ static bool serve_without_running(struct worker *w, struct link *l, const struct
 		skip(w, l, head, position);
 	else if (head->kind == REQUEST_SAMPLE)
 		serve_sample(w, l, head, position);
+	else if (position + 1 == l->lost_mark)
+		serve_lose(w, l, head, position, WORKERLOST);
 	else if (request_is_withdrawn(&l->reader, position) && may_be_withdrawn(w, head))
 		serve_refuse(w, l, head, position, ERR_WITHDRAWN);
 	else if ((head->flags & REQUEST_MEMBER) ||
@@ -370,7 +393,7 @@ static bool publishes_earlier_replies(struct worker *w, struct link *l)
 }
 
 static void serve(struct worker *w, struct link *l, const struct request_head *head,
-		  uint64_t position, bool is_void)
+		  uint64_t position, bool is_void, bool may_grow)
 {
 	if (serve_without_running(w, l, head, position, is_void))
 		return;
@@ -411,6 +434,8 @@ static void serve(struct worker *w, struct link *l, const struct request_head *h
 	const bool is_exempt = w->log && log_exempts(w, &x) && publishes_earlier_replies(w, l);
 	struct attempt a = { w, l, head, position, &x, serve_admits(w, &x, head), is_exempt };
 	serve_set_origin(w, head);
+	if (may_grow && !is_exempt)
+		run_begin(w);
 	tx_begin(&w->shard);
 	enum tx_shortage shortage = tx_try(&w->shard, attempt, &a);
 	if (shortage != TX_SHORT_OF_NOTHING) {
@@ -420,12 +445,13 @@ static void serve(struct worker *w, struct link *l, const struct request_head *h
 	}
 }
 
-void serve_request(struct worker *w, struct link *l, const struct request_head *head,
-		   uint64_t position, bool is_void)
+static void serve_and_follow_up(struct worker *w, struct link *l, const struct request_head *head,
+				uint64_t position, bool is_void, bool may_grow)
 {
 	const bool is_read_only = (head->flags & REQUEST_READ_ONLY) != 0;
 	const uint64_t fenced_client = (head->flags & REQUEST_FENCED) ? head->client_id : 0;
-	serve(w, l, head, position, is_void);
+	serve(w, l, head, position, is_void, may_grow);
+	w->run.may_grow = false;
 	if (w->placed_settings)
 		placed_use_own_settings(w);
 	if (overtaken_is_watching)
@@ -441,6 +467,28 @@ void serve_request(struct worker *w, struct link *l, const struct request_head *
 		waiters_serve_ready(w);
 	if (w->unpublished != 0)
 		messages_publish(w);
+}
+
+void serve_request(struct worker *w, struct link *l, const struct request_head *head,
+		   uint64_t position, bool is_void)
+{
+	serve_and_follow_up(w, l, head, position, is_void, false);
+}
+
+unsigned serve_run(struct worker *w, struct link *l, const struct request_head *head,
+		   uint64_t position)
+{
+	const uint64_t joined = w->run.joined;
+	serve_and_follow_up(w, l, head, position, false, head->kind == REQUEST_SINGLE);
+	return 1 + (unsigned)(w->run.joined - joined);
+}
+
+void serve_lose(struct worker *w, struct link *l, const struct request_head *head,
+		uint64_t position, const char *text)
+{
+	log_error("the interrupted request fails with WORKERLOST");
+	w->page->stats.worker_lost_replies++;
+	serve_refuse(w, l, head, position, text);
 }
 
 void serve_refuse(struct worker *w, struct link *l, const struct request_head *head,

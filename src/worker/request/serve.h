@@ -8,6 +8,13 @@
  * execution. */
 void serve_request(struct worker *w, struct link *l, const struct request_head *head,
 		   uint64_t position, bool is_void);
+/* The same for the single that ahead_next() has returned from w->ahead, and for the short ones that
+ * follow it there. Returns how many it has taken. */
+unsigned serve_run(struct worker *w, struct link *l, const struct request_head *head,
+		   uint64_t position);
+/* Like serve_refuse(), for the request that has crashed a predecessor. */
+void serve_lose(struct worker *w, struct link *l, const struct request_head *head,
+		uint64_t position, const char *text);
 /* Answers the record at `position` with an error without running it. */
 void serve_refuse(struct worker *w, struct link *l, const struct request_head *head,
 		  uint64_t position, const char *text);

@@ -103,7 +103,7 @@ uint32_t serve_record(struct worker *w, struct link *l, const struct request_hea
 		    !(x->cmd->flags & CMD_SKIP_SLOWLOG))
 			write_slow(w, l, x, head->token, usec);
 		flags |= (uint16_t)(x->reach * REPLY_REACH_UNIT);
-		if (w->log && w->shard.journal.frame.len == 0)
+		if (w->log && w->shard.journal.frame.len == w->run.begin.journal_len)
 			flags |= REPLY_IS_UNCHANGED;
 		struct reply_head out = { .token = head->token,
 					  .usec = usec,

@@ -1,4 +1,5 @@
 """The applications of plan.APPLICATIONS."""
+from .bursts import Bursts
 from .caches import Caches
 from .churn import Churn
 from .counters import Counters, ManyCounters
@@ -13,4 +14,4 @@ from .totals import Expiry, Ledger, Merges, Transfers
 KINDS = {"objects": Objects, "transactions": Transactions, "jobs": Jobs, "impatient_jobs": ImpatientJobs, "transfers": Transfers,
          "ledger": Ledger, "messages": Messages, "expiry": Expiry, "documents": Documents, "merges": Merges, "caches": Caches,
          "monitoring": Monitoring, "churn": Churn, "history": History, "counters": Counters,
-         "many_counters": ManyCounters}
+         "many_counters": ManyCounters, "bursts": Bursts}

@@ -1,0 +1,129 @@
+#include "routing/single.h"
+
+#include "reply/pending.h"
+#include "routing/batch.h"
+#include "routing/queued.h"
+#include "routing/shards.h"
+#include "session/replicaof.h"
+#include "session/session.h"
+
+enum { ALONE_ARGS_MAX = 16 };
+
+uint16_t single_flags(const struct client *c)
+{
+	uint16_t flags = (c->flags & CLIENT_NO_TOUCH) ? REQUEST_NO_TOUCH : 0;
+	if (c->flags & CLIENT_TRACKS)
+		flags |= REQUEST_TRACKS;
+	if (replicaof_is_read_only(c))
+		flags |= REQUEST_READ_ONLY;
+	return debug_is_allowed(c) ? flags | REQUEST_MAY_DEBUG : flags;
+}
+
+struct pending *single_begin(struct client *c, const struct command *cmd, unsigned shard)
+{
+	struct pending *p = pending_create(c, cmd, 1);
+	p->shard_mask = c->last_shards = 1ull << shard;
+	c->busy_shards |= p->shard_mask;
+	if (command_is_logged(cmd)) {
+		c->written_shards |= p->shard_mask;
+		batch_note_write(c, p->shard_mask);
+	}
+	c->is_last_ordered = proxy.shards[shard].batch_begin != NULL;
+	proxy_stats()->commands_processed++;
+	return p;
+}
+
+void route_locate(struct read_lookup *ret, const struct arg *key)
+{
+	key_init(&ret->key, key->ptr, key->len);
+	ret->shard = partition_shard(ret->key.partition, proxy.shard_count);
+	ret->view = &proxy.shards[ret->shard].view;
+}
+
+bool route_is_plain(const struct command *cmd)
+{
+	/* SET and BITFIELD have a find_keys only to tell how they use their key. */
+	const bool may_have_others = cmd->find_keys && !(cmd->key_flags & KEY_VARIABLE);
+	return cmd->where == RUN_ONE && cmd->first_key == 1 && cmd->last_key == 1 &&
+	       !may_have_others && !(cmd->flags & (CMD_SCRIPT | CMD_BLOCKING | CMD_NEEDS_RULES)) &&
+	       !(cmd->key_flags & KEY_NOT_KEY);
+}
+
+void route_begin(struct route_sender *s, const struct client *c)
+{
+	s->head = (struct request_head){ .kind = REQUEST_SINGLE,
+					 .client_id = c->id,
+					 .db = (uint16_t)c->db,
+					 .resp = (uint8_t)c->resp,
+					 .flags = single_flags(c) };
+	s->open_shards = 0;
+}
+
+/* Returns false if the shard takes no request now. */
+static inline bool open_shard(struct route_sender *s, unsigned shard)
+{
+	if (s->open_shards >> shard & 1)
+		return true;
+	if (shards_refusal(shard))
+		return false;
+	s->open_shards |= 1ull << shard;
+	s->horizons[shard] = shards_stamp(shard);
+	return true;
+}
+
+static inline void note_write(const struct command *cmd, const struct read_lookup *k)
+{
+	if (cmd->flags & CMD_WRITE)
+		queued_note_key(cmd, k->shard, &k->key);
+	if (cmd->traits & TRAIT_SERVES_MOVE)
+		batch_writes.shards |= 1ull << k->shard;
+	else if (cmd->flags & CMD_WRITE)
+		partset_add(&batch_writes.partitions, k->key.partition);
+}
+
+bool route_plain(struct route_sender *s, struct client *c, const struct keyed_call *call)
+{
+	const struct command *cmd = call->cmd;
+	const unsigned shard = call->keys->shard;
+	struct shard_link *l = &proxy.shards[shard];
+	uint32_t body_bytes = call->argc * (uint32_t)sizeof(struct request_arg);
+	for (uint32_t i = 0; i < call->argc; i++)
+		body_bytes += call->argv[i].len;
+	const uint32_t bytes = request_record_bytes(body_bytes);
+	if (!open_shard(s, shard) || body_bytes > request_inline_body_max(&l->writer) ||
+	    batch_cannot_link(c, 1ull << shard) || !batch_keep_order(c, cmd, shard, bytes) ||
+	    !request_writer_leaves(&l->writer, bytes, l->writer.size / RING_RESERVE_PART))
+		return false;
+	struct request_head *record = request_writer_reserve(&l->writer, bytes);
+	*record = s->head;
+	record->bytes = bytes;
+	record->command = cmd->id;
+	record->token = pending_token(single_begin(c, cmd, shard));
+	record->order = s->horizons[shard];
+	record->shards = 1ull << shard;
+	record->argc = call->argc;
+	record->body_bytes = body_bytes;
+	request_body_write_inline(record + 1, call->argv, call->argc);
+	batch_submit(l);
+	l->in_flight++;
+	proxy.in_flight++;
+	note_write(cmd, call->keys);
+	return true;
+}
+
+bool route_plain_alone(struct client *c, const struct command *cmd, uint32_t argc,
+		       const struct arg *argv)
+{
+	struct route_sender sender;
+	struct read_lookup key;
+	if (!route_is_plain(cmd) || argc < 2 || argc > ALONE_ARGS_MAX ||
+	    c->grouping >= GROUPING_NEEDED)
+		return false;
+	for (uint32_t i = 0; i < argc; i++) {
+		if (argv[i].len >= REQUEST_INLINE_MAX)
+			return false;
+	}
+	route_locate(&key, &argv[1]);
+	route_begin(&sender, c);
+	return route_plain(&sender, c, &(struct keyed_call){ cmd, argv, argc, 1, &key });
+}

@@ -1,0 +1,205 @@
+/* To everything but its clients a run is one transaction, like an EXEC. So a kill leaves all of it
+ * or nothing, and no reply is visible before the commit.
+ *
+ * A run ends wherever the worker would have done something between two requests: served a blocked
+ * client, delivered a message, evicted, or refused a write. It also ends after a request that has
+ * done much work, because only the last request is timed (command_time_share()).
+ *
+ * Invariant: each request gets the reply that it would have got alone.
+ */
+#include "request/run.h"
+
+#include "bulkhead/base/clock.h"
+#include "bulkhead/store/arena.h"
+#include "bulkhead/store/memory.h"
+#include "bulkhead/store/tx.h"
+#include "blocking/waiters.h"
+#include "causal_state.h"
+#include "request/links.h"
+#include "request/ownership.h"
+#include "request/reply.h"
+#include "request/steps.h"
+#include "wal/log.h"
+
+enum { MUCH_WORK_BYTES = 8192 };
+enum { SHARED_FLAGS = REQUEST_MAY_DEBUG | REQUEST_NO_TOUCH };
+
+static bool find_is_short(const struct command *cmd)
+{
+	return ((cmd->flags & CMD_FAST) || (cmd->traits & TRAIT_SHORT)) &&
+	       (cmd->where == RUN_ONE || cmd->where == RUN_SPLIT) && cmd->first_key == 1 &&
+	       !(cmd->flags & (CMD_SCRIPT | CMD_BLOCKING | CMD_ADMIN | CMD_INTERNAL)) &&
+	       !(cmd->traits & (TRAIT_RUNS_IN_STEPS | TRAIT_AUDITED)) &&
+	       command_handler(cmd->id) != NULL;
+}
+
+static bool is_short(unsigned command)
+{
+	static enum { UNKNOWN, SHORT, OTHER } __attribute__((packed)) kinds[COMMAND__COUNT];
+	if (__builtin_expect(kinds[command] == UNKNOWN, 0))
+		kinds[command] = find_is_short(&command_table[command]) ? SHORT : OTHER;
+	return kinds[command] == SHORT;
+}
+
+/* Asks once for all requests that have been read ahead what serve_admits() asks for each. */
+static bool may_begin(struct worker *w, const struct link *l, const struct request_head *first)
+{
+	const struct arg all = { w->ahead.bodies, (uint32_t)w->ahead.body_bytes };
+	const struct exec write = {
+		.sh = &w->shard, .cmd = &command_table[COMMAND_set], .argv = &all, .argc = 1
+	};
+	return first->kind == REQUEST_SINGLE && !(first->flags & ~SHARED_FLAGS) &&
+	       is_short(first->command) && !l->is_dead &&
+	       command_may_share_time(w->settings.slowlog_log_slower_than) &&
+	       causal_refusal(w, &write) == NULL &&
+	       (!w->checks_ownership || ownership_leads_all()) &&
+	       serve_memory_refusal(w, &write, w->room, false) == NULL;
+}
+
+/* On a member a transaction stays within one connection, because unsent writes are replayed in
+ * whole transactions. */
+static bool may_join(struct worker *w, struct link *l, const struct request_head *before,
+		     const struct ahead_record *next)
+{
+	const struct request_head *head = &next->head;
+	return next->is_loaded && head->kind == REQUEST_SINGLE && head->flags == before->flags &&
+	       (head->order <= before->order ||
+		head->order <= atomic_load_explicit(&w->page->done, memory_order_relaxed)) &&
+	       is_short(head->command) &&
+	       command_arity_ok(&command_table[head->command], next->body.argc) &&
+	       (w->gossip == NULL || head->client_id == before->client_id) &&
+	       next->position >= l->alone_until && next->position + 1 != l->lost_mark &&
+	       !request_is_withdrawn(&l->reader, next->position);
+}
+
+/* The bytes that the running request has answered, changed, allocated and freed. Freed ones count
+ * because they return only at the commit, and the next request may need them. */
+static uint64_t work_bytes(const struct worker *w)
+{
+	const struct shard *sh = &w->shard;
+	const struct run_mark *begin = &w->run.begin;
+	uint64_t bytes = w->reply.len + (sh->tx.undo_len - begin->undo_len) +
+			 (arena_used_bytes(sh) - begin->used_bytes);
+	for (size_t i = begin->freed_count; i < sh->tx.freed_count && bytes < MUCH_WORK_BYTES; i++)
+		bytes += arena_usable(sh, sh->tx.freed[i]);
+	return bytes;
+}
+
+static bool leaves_work(struct worker *w, const struct exec *x)
+{
+	const struct shard *sh = &w->shard;
+	return x->is_aborted || x->needs_all || x->is_foreign || sh->post.letters.len > 0 ||
+	       w->notes.len > 0 || x->has_scanned || work_bytes(w) >= MUCH_WORK_BYTES ||
+	       memory_is_over(sh) || waiters_are_ready(w);
+}
+
+void run_begin(struct worker *w)
+{
+	w->run.may_grow = true;
+	w->run.begin.used_bytes = arena_used_bytes(&w->shard);
+}
+
+const struct ahead_record *run_next(struct worker *w, struct link *l,
+				    const struct request_head *head, const struct exec *x)
+{
+	const struct ahead_record *next = w->run.may_grow ? ahead_after(&w->ahead, head) : NULL;
+	if (next == NULL || !may_join(w, l, head, next) || leaves_work(w, x) ||
+	    (w->run.count == 0 && !may_begin(w, l, head)))
+		return NULL;
+	if (w->run.count == 0)
+		w->run.reply_tail = link_position(w, l)->reply_tail;
+	return reply_has_room_at(w, l, w->run.reply_tail, w->reply.len) ? next : NULL;
+}
+
+void run_advance(struct worker *w, struct link *l, const struct request_head *head,
+		 const struct ahead_record *next, struct exec *x)
+{
+	struct run *run = &w->run;
+	struct shard *sh = &w->shard;
+	const bool has_changed = !w->log || sh->journal.frame.len != run->begin.journal_len;
+	struct reply_head reply = { .kind = REPLY_INLINE,
+				    .len = (uint32_t)w->reply.len,
+				    .token = head->token,
+				    .flags = (x->is_error ? REPLY_IS_ERROR : 0) |
+					     (has_changed ? 0 : REPLY_IS_UNCHANGED) };
+	run->reply_tail = reply_ring_write(w->replies, l->slot, l->index, run->reply_tail, &reply,
+					   w->reply.data);
+	if (w->log && has_changed)
+		log_note_client(w, head->client_id);
+	run->earlier[run->count++] = (struct run_member){ head->command, x->is_error };
+	run->begin = (struct run_mark){ sh->journal.frame.len, sh->tx.undo_len,
+					arena_used_bytes(sh), sh->tx.freed_count };
+
+	w->running = NULL; /* for the handler of a fatal signal */
+	atomic_signal_fence(memory_order_seq_cst);
+	x->cmd = &command_table[next->head.command];
+	x->argv = next->body.argv;
+	x->argc = next->body.argc;
+	x->hashed = next->hashed;
+	x->hashed_end = next->hashed_end;
+	x->db = next->head.db;
+	x->resp = next->head.resp;
+	x->client_id = sh->origin.client = next->head.client_id;
+	x->is_error = false;
+	w->page->open_position = next->position;
+	atomic_signal_fence(memory_order_seq_cst);
+	w->running = x;
+	sh->keeps_expired = serve_keeps_expired(w, x);
+	buf_clear(&w->reply);
+	FAULT_POINT("run.advanced");
+}
+
+void run_close(struct worker *w, struct link *l)
+{
+	struct run *run = &w->run;
+	struct link_position *pos = link_position(w, l);
+	tx_touch_quiet(&w->shard, pos, sizeof(*pos));
+	pos->reply_tail = run->reply_tail;
+	run->share_ns = command_time_share(clock_mono_ns() - w->last_ns, run->count + 1);
+	w->last_ns += run->share_ns * run->count;
+}
+
+static void forget(struct run *run)
+{
+	run->count = 0;
+	run->begin = (struct run_mark){ 0 };
+}
+
+void run_disown(struct worker *w)
+{
+	w->running = NULL;
+	w->page->open_link = UINT64_MAX;
+	FAULT_POINT("run.before_commit");
+}
+
+void run_count(struct worker *w)
+{
+	struct run *run = &w->run;
+	struct shard_stats *st = &w->page->stats;
+	const unsigned bucket = latency_bucket(run->share_ns / 1000);
+	for (const struct run_member *m = run->earlier; m < run->earlier + run->count; m++) {
+		struct command_counter *c = &st->commands[m->command];
+		c->calls++;
+		c->failed += m->is_error;
+		st->error_replies += m->is_error;
+		st->latency[m->command][bucket] += w->settings.latency_tracking;
+		run->uncounted_ns += run->share_ns;
+		c->usec += run->uncounted_ns / 1000;
+		run->uncounted_ns %= 1000;
+	}
+	st->commands_processed += run->count;
+	run->joined += run->count;
+	forget(run);
+}
+
+void run_abandon(struct worker *w, struct link *l, uint64_t end)
+{
+	if (FAULT_BREAKS("run.rollback"))
+		tx_commit(&w->shard);
+	else
+		tx_rollback(&w->shard);
+	l->alone_until = end;
+	forget(&w->run);
+	ahead_rewind(&w->ahead);
+	serve_forget(w);
+}
