@@ -6,7 +6,7 @@ import pytest
 
 TOP = Path(__file__).resolve().parents[2]
 QUICK = {"build_unit", "unit", "simulator", "process_quick", "integration_quick", "real_time_quick"}
-COMPILERS = {"build_unit", "build_asan", "build_fault", "build_release", "sanitize", "fault", "unit", "lint", "model", "fuzz", "tools",
+COMPILERS = {"build_unit", "build_asan", "build_checks", "build_fault", "build_release", "sanitize", "fault", "unit", "lint", "model", "fuzz", "tools",
              "simulator"}
 SERVERS = {"process_quick", "process_rest", "integration_quick", "integration_rest", "integration_asan", "fault_steps", "upgrade",
            "redis_tcl", "extremes", "simulator_fault", "real_time_quick", "real_time_rest"}
@@ -100,7 +100,7 @@ def test_wrong_arguments_run_nothing(stubbed, arguments):
 def test_ci_is_the_quick_tier_and_then_the_rest_of_the_full_run(stubbed):
     full, full_runs = run_recorded(stubbed, "scripts/test", "--full")
     ci, ci_runs = run_recorded(stubbed, ".ci/run")
-    assert full == ci == (0, "25 passed, 0 failed, 0 skipped")
+    assert full == ci == (0, "26 passed, 0 failed, 0 skipped")
     assert sorted(full_runs) == sorted(ci_runs) == sorted(COMPILERS | SERVERS)
     assert set(ci_runs[:len(QUICK)]) == QUICK
     assert (stubbed.path / "deps").read_text().split() == ["--test", "--quick", "--test"]
@@ -131,7 +131,7 @@ def test_simulated():
 def test_a_failure_in_either_tier_fails_ci_and_is_repeated(stubbed, failures, builds):
     for name in failures:
         stubbed.write(name, "1")
-    assert summary(stubbed.run(".ci/run")) == (1, f"{25 - len(failures)} passed, {len(failures)} failed, 0 skipped")
+    assert summary(stubbed.run(".ci/run")) == (1, f"{26 - len(failures)} passed, {len(failures)} failed, 0 skipped")
     for name in failures:
         (stubbed.path / name).unlink()
     assert sorted(run_recorded(stubbed, "scripts/test", "--failed")[1]) == sorted(failures + builds)
