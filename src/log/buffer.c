@@ -197,7 +197,7 @@ static void append(struct shard *sh)
 	const uint32_t flags =
 		j->shards == 0 && wal_section_goes_on(s, lsn) ? 0 : wal_section_begin(s, sh, lsn);
 	const uint64_t ended = s->begins_batch ? 0 : j->shards;
-	wal_frame_close(&j->frame, load(&log->stable),
+	wal_frame_close(&j->frame, load(&log->stable) | (j->is_run ? WAL_FRAME_IS_RUN : 0),
 			ended ? log->key_base + j->key : log->last_key, ended, flags);
 	uint64_t len = j->frame.len;
 	const bool is_long =

@@ -110,13 +110,15 @@ bool wal_frame_read(const void *p, uint64_t n, uint64_t lsn, struct wal_view *re
 	memcpy(&head, p, sizeof(head));
 	uint64_t bytes = wal_frame_bytes(head.bytes);
 	uint64_t payload = head.bytes & ~WAL_FRAME_FLAGS;
-	if (head.stable > lsn || payload > WAL_PAYLOAD_MAX + WAL_OPENING_MAX || bytes > n ||
+	const uint64_t stable = wal_frame_stable(&head);
+	if (stable > lsn || payload > WAL_PAYLOAD_MAX + WAL_OPENING_MAX || bytes > n ||
 	    bytes == sizeof(head) ||
 	    (checksum(p, bytes, lsn) != head.crc && !FAULT_BREAKS("log.checksum")))
 		return false;
 	struct wal_view v = { .lsn = lsn,
 			      .bytes = bytes,
-			      .stable = head.stable,
+			      .stable = stable,
+			      .is_run = stable != head.stable,
 			      .key = head.key,
 			      .payload = (const uint8_t *)p + sizeof(head),
 			      .payload_bytes = payload };

@@ -65,7 +65,8 @@ enum wal_next wal_read_next(struct wal_reader *r, struct wal_view *ret)
 		return WAL_BAD_FRAME;
 	memcpy(&head, r->data.data + r->done, sizeof(head));
 	uint64_t bytes = wal_frame_bytes(head.bytes);
-	if (head.stable > r->lsn || head.stable < r->stable_min || bytes > r->limit - r->lsn ||
+	const uint64_t stable = wal_frame_stable(&head);
+	if (stable > r->lsn || stable < r->stable_min || bytes > r->limit - r->lsn ||
 	    !is_in_file(r, bytes))
 		return r->error != 0 ? WAL_UNREADABLE : WAL_BAD_FRAME;
 	have = fill(r, bytes);

@@ -20,7 +20,7 @@ def test_unsent_writes_are_listed_replayed_and_discarded(make_mesh, options):
     old = primary_of(mesh)
     run(old, ("SET", "stock", 10))
     confirm(old, 2)
-    crash_with_unsent(old, ("SET", "lock", "A", "NX"), ("SET", "order", "paid"), ("APPEND", "order", "!"),
+    crash_with_unsent(old, ("SET", "order", "paid"), ("SET", "lock", "A", "NX"), ("APPEND", "order", "!"),
                       [("DECRBY", "stock", 3), ("RPUSH", "jobs", "a")])
     new = primary_of([node for node in mesh if node is not old])
     run(new, ("SET", "lock", "B", "NX"))

@@ -31,8 +31,7 @@ def crash_with_unsent(old, *commands):
     old.allowed_errors += [r"gossip 0 .*killed by SIGKILL"]  # if the supervisor lives to see it
     with connection(old.port) as link:
         os.kill(gossip, signal.SIGSTOP)  # the lease lasts for half a second, so they go in one pipeline
-        # MEMORY USAGE is not a short command, so the writes around it do not share a transaction.
-        words = [w for c in commands for w in ([("MULTI",), *c, ("EXEC",)] if isinstance(c, list) else [c, ("MEMORY", "USAGE", c[1])])]
+        words = [w for c in commands for w in ([("MULTI",), *c, ("EXEC",)] if isinstance(c, list) else [c])]
         link.send_packed_command(link.pack_commands(words))
         for _ in words:
             link.read_response()

@@ -3,7 +3,8 @@
  *   0   crc       u32   CRC-32C of the frame's position and of everything behind this word
  *   4   bytes     u32   of the payload and the opening. Bit 31: the frame is a part of an operation
  *                       over several shards, or ends one. Bit 30: it has an opening
- *   8   stable    u64   position before which the log was final when the frame was written
+ *   8   stable    u64   position before which the log was final when the frame was written.
+ *                       Bit 63: the frame is a member's run, whose commands have one key each
  *   16  key       u64   of the last such operation in the log, this one included
  *   24  payload         effects, one after the other (effect/effect.h)
  *       opening         of a section (log/section.h), in words of 8 bytes: the needs; the shards of
@@ -33,9 +34,15 @@ _Static_assert(sizeof(struct wal_frame) == 24, "part of files");
 #define WAL_FRAME_IS_PART 0x80000000u
 #define WAL_FRAME_HAS_POINT 0x40000000u
 #define WAL_FRAME_FLAGS (WAL_FRAME_IS_PART | WAL_FRAME_HAS_POINT)
+#define WAL_FRAME_IS_RUN (1ull << 63) /* in `stable` */
 #define WAL_OPENING_MAX ((BH_SHARDS_MAX + 3) * sizeof(uint64_t))
 #define WAL_PAYLOAD_MAX (SHARDPAGE_LONG_FRAME_BYTES - 4096)
 _Static_assert(WAL_PAYLOAD_MAX + WAL_OPENING_MAX < WAL_FRAME_HAS_POINT, "the length has 30 bits");
+
+static inline uint64_t wal_frame_stable(const struct wal_frame *head)
+{
+	return head->stable & ~WAL_FRAME_IS_RUN;
+}
 
 /* Bytes of the whole frame, by its word `bytes`. */
 static inline uint64_t wal_frame_bytes(uint32_t word)
@@ -77,7 +84,7 @@ struct wal_view {
 	uint64_t shards; /* 0: of this one alone */
 	const uint8_t *payload;
 	uint64_t payload_bytes;
-	bool has_opening;
+	bool has_opening, is_run;
 	struct wal_opening opening;
 };
 

@@ -187,6 +187,7 @@ struct journal {
 	void (*on_commit)(struct shard *sh);
 	/* Of an operation over several shards that may write: its key, and all that take part. */
 	uint64_t key, shards;
+	bool is_run;          /* for WAL_FRAME_IS_RUN */
 	const void *moved_to; /* where append() has put the bytes that `frame` has lost, or NULL */
 	size_t staged; /* effects before this offset are only in the log buffer */
 };

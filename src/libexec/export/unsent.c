@@ -455,36 +455,61 @@ static void note_replacement(const struct effect *e, const struct partition *wit
 	p->lacks_frames |= e->kind == EFFECT_PARTITION_ADOPT && p->drops == 0 && with_span != NULL;
 }
 
+static void transaction_begin(struct scan *s, const struct wal_view *frame)
+{
+	if (s->batch_shards != 0)
+		part_begin(s, s->batch_key, s->batch_shards);
+	else
+		part_begin(s, frame->key, frame->shards);
+}
+
+static void transaction_end(struct scan *s)
+{
+	for (; s->changed != NULL; s->changed = s->changed->next_changed)
+		s->changed->form = put_value(s, s->changed, SMALL_VALUE_BYTES) ? AS_COMMANDS
+									       : AS_DEFERRED_VALUE;
+	s->part.is_whole = s->part.shards == 0 && stamp_node(s->part.stamp) == s->node_id;
+	part_end(s);
+}
+
+/* The commands of a run are unrelated, so each change of key begins another transaction. */
+static void split_run(struct scan *s, const struct wal_view *frame, const struct effect *e,
+		      struct slice *last_key)
+{
+	const struct slice key = { e->key, e->key_len };
+	if (s->part.stamp != 0 && !slice_equals(key, *last_key)) {
+		transaction_end(s);
+		transaction_begin(s, frame);
+	}
+	*last_key = key;
+}
+
 static bool translate_frame(void *arg, const struct wal_view *frame)
 {
 	struct scan *s = arg;
 	const struct partition *with_span = find_unsent_span(frame);
 	struct wire in = effects_of(frame);
+	struct slice last_key = { 0 };
 	if (frame->has_opening)
 		begin_section(s, &frame->opening);
 	if (frame->shards != 0)
 		s->batch_shards = 0;
-	if (s->batch_shards != 0)
-		part_begin(s, s->batch_key, s->batch_shards);
-	else
-		part_begin(s, frame->key, frame->shards);
+	transaction_begin(s, frame);
 	for (struct effect e; next_effect(&in, &e);) {
 		if (e.kind == EFFECT_MEMBERSHIP)
 			s->node_id = (unsigned)e.count;
 		note_replacement(&e, with_span);
 		if (is_unsent(&e, with_span)) {
 			const struct effect source = effect_source_removal(&e);
+			if (frame->is_run)
+				split_run(s, frame, &e, &last_key);
 			put_write(s, &e);
 			if (e.kind == EFFECT_KEY_MOVE)
 				put_write(s, &source);
 		}
 		apply(s, &(struct stored_effect){ .effect = &e, .last = BH_PARTITIONS - 1 });
 	}
-	for (; s->changed != NULL; s->changed = s->changed->next_changed)
-		s->changed->form = put_value(s, s->changed, SMALL_VALUE_BYTES) ? AS_COMMANDS
-									       : AS_DEFERRED_VALUE;
-	s->part.is_whole = s->part.shards == 0 && stamp_node(s->part.stamp) == s->node_id;
-	part_end(s);
+	transaction_end(s);
 	return true;
 }
 

@@ -292,6 +292,7 @@ static void finish(struct shard *sh, bool is_committed)
 	if (sh->journal.frame.len > 0)
 		cut_journal(sh, 0);
 	sh->journal.shards = 0;
+	sh->journal.is_run = false;
 	cut_recording(sh, 0);
 	if (undo_len > sh->page->stats.undo_bytes_peak)
 		sh->page->stats.undo_bytes_peak = undo_len;

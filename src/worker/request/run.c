@@ -41,23 +41,29 @@ static bool is_short(unsigned command)
 	return kinds[command] == SHORT;
 }
 
+/* If a member's run remains unsent, it is split by key, so that each write is replayed alone. */
+static bool may_share(const struct worker *w, const struct command *cmd, uint32_t argc)
+{
+	return is_short(cmd->id) &&
+	       (w->gossip == NULL || cmd->last_key == 1 || argc <= 1u + (uint32_t)cmd->key_step);
+}
+
 /* Asks once for all requests that have been read ahead what serve_admits() asks for each. */
-static bool may_begin(struct worker *w, const struct link *l, const struct request_head *first)
+static bool may_begin(struct worker *w, const struct link *l, const struct request_head *first,
+		      const struct exec *x)
 {
 	const struct arg all = { w->ahead.bodies, (uint32_t)w->ahead.body_bytes };
 	const struct exec write = {
 		.sh = &w->shard, .cmd = &command_table[COMMAND_set], .argv = &all, .argc = 1
 	};
 	return first->kind == REQUEST_SINGLE && !(first->flags & ~SHARED_FLAGS) &&
-	       is_short(first->command) && !l->is_dead &&
+	       may_share(w, x->cmd, x->argc) && !l->is_dead &&
 	       command_may_share_time(w->settings.slowlog_log_slower_than) &&
 	       causal_refusal(w, &write) == NULL &&
 	       (!w->checks_ownership || ownership_leads_all()) &&
 	       serve_memory_refusal(w, &write, w->room, false) == NULL;
 }
 
-/* On a member a transaction stays within one connection, because unsent writes are replayed in
- * whole transactions. */
 static bool may_join(struct worker *w, struct link *l, const struct request_head *before,
 		     const struct ahead_record *next)
 {
@@ -65,9 +71,8 @@ static bool may_join(struct worker *w, struct link *l, const struct request_head
 	return next->is_loaded && head->kind == REQUEST_SINGLE && head->flags == before->flags &&
 	       (head->order <= before->order ||
 		head->order <= atomic_load_explicit(&w->page->done, memory_order_relaxed)) &&
-	       is_short(head->command) &&
+	       may_share(w, &command_table[head->command], next->body.argc) &&
 	       command_arity_ok(&command_table[head->command], next->body.argc) &&
-	       (w->gossip == NULL || head->client_id == before->client_id) &&
 	       next->position >= l->alone_until && next->position + 1 != l->lost_mark &&
 	       !request_is_withdrawn(&l->reader, next->position);
 }
@@ -104,7 +109,7 @@ const struct ahead_record *run_next(struct worker *w, struct link *l,
 {
 	const struct ahead_record *next = w->run.may_grow ? ahead_after(&w->ahead, head) : NULL;
 	if (next == NULL || !may_join(w, l, head, next) || leaves_work(w, x) ||
-	    (w->run.count == 0 && !may_begin(w, l, head)))
+	    (w->run.count == 0 && !may_begin(w, l, head, x)))
 		return NULL;
 	if (w->run.count == 0)
 		w->run.reply_tail = link_position(w, l)->reply_tail;
@@ -155,6 +160,7 @@ void run_close(struct worker *w, struct link *l)
 	struct link_position *pos = link_position(w, l);
 	tx_touch_quiet(&w->shard, pos, sizeof(*pos));
 	pos->reply_tail = run->reply_tail;
+	w->shard.journal.is_run = w->gossip != NULL;
 	run->share_ns = command_time_share(clock_mono_ns() - w->last_ns, run->count + 1);
 	w->last_ns += run->share_ns * run->count;
 }
