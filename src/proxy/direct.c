@@ -354,7 +354,8 @@ static bool read_alone(struct client *c, const struct command *cmd, uint32_t arg
 		       const struct arg *argv)
 {
 	static struct read_lookup keys[KEYED_KEYS_MAX];
-	const struct keyed_call call = { cmd, argv, argc, cmd->last_key == 1 ? 1 : argc - 1, keys };
+	const struct keyed_call call = { cmd,  argv, argc, cmd->last_key == 1 ? 1 : argc - 1,
+					 keys, false };
 	if (!direct_may_read(c) || argc - 1 > KEYED_KEYS_MAX)
 		return false;
 	/* A read of a longer key could not be reported to the worker. */

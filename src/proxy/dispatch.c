@@ -1,6 +1,5 @@
 /* From a parsed command to the place that runs it: the command table's checks, in Redis' order.
- * dispatch() lists the stages. For most commands nearly all of them have nothing to do, which
- * dispatch_window() finds out once for a whole window.
+ * dispatch(), at the end, lists the stages. dispatch/window_run.c must know their conditions.
  */
 #include <stdio.h>
 #include <string.h>
@@ -24,8 +23,7 @@
 #include "commands/crdt_commands.h"
 #include "commands/table.h"
 #include "direct.h"
-#include "direct/answer.h"
-#include "dispatch.h"
+#include "dispatch/dispatch-local.h"
 #include "multi/transaction.h"
 #include "pipeline.h"
 #include "proxy.h"
@@ -51,7 +49,6 @@
 #include "routing/route.h"
 #include "routing/scripts.h"
 #include "routing/shards.h"
-#include "routing/single.h"
 #include "routing/throttle.h"
 #include "routing/used.h"
 #include "search/drop.h"
@@ -66,7 +63,6 @@
 #include "stats/slowlog.h"
 #include "stats/spans.h"
 #include "stats/stats.h"
-#include "window.h"
 #include "yield.h"
 
 enum { UNKNOWN_NAME_MAX = 128, UNKNOWN_ARGS_MAX = 128, HTTP_LOG_PERIOD_MS = 60000 };
@@ -227,9 +223,7 @@ static void before_command(struct client *c, const struct command *cmd)
 
 /* ---- running ---- */
 
-/* When the last command that was run here ended, so that a row of them costs one look at the clock
- * each; 0 when something else happened since. */
-static uint64_t lap_ns;
+uint64_t dispatch_lap_ns;
 /* Since when the causal gate has been closed, and the node has been catching up; 0: it is not. */
 static uint64_t gated_ms, syncing_ms;
 
@@ -243,7 +237,7 @@ static void note_since(uint64_t *since_ms, bool holds)
 
 void dispatch_begin(void)
 {
-	lap_ns = 0;
+	dispatch_lap_ns = 0;
 	note_since(&gated_ms, shards_are_gated());
 	note_since(&syncing_ms, shards_catch_up() == MESH_SYNCING);
 	scripts_look();
@@ -253,12 +247,16 @@ void dispatch_begin(void)
 		strong_look();
 }
 
-/* Bookkeeping of a command that this proxy has run itself. */
-static void ran_until(const struct client *c, const struct command *cmd, uint32_t argc,
-		      const struct arg *argv, bool is_error, uint64_t now_ns)
+bool dispatch_awaits_peers(void)
 {
-	const uint64_t ns = now_ns - lap_ns;
-	lap_ns = now_ns;
+	return gated_ms != 0 || syncing_ms != 0;
+}
+
+void dispatch_ran_until(const struct client *c, const struct command *cmd, uint32_t argc,
+			const struct arg *argv, bool is_error, uint64_t now_ns)
+{
+	const uint64_t ns = now_ns - dispatch_lap_ns;
+	dispatch_lap_ns = now_ns;
 	spans_note(c, cmd, ns / 1000, is_error);
 	if (c->answering && transaction_keeps_time(c, cmd, ns))
 		return;
@@ -270,7 +268,7 @@ static void ran_until(const struct client *c, const struct command *cmd, uint32_
 static void ran_here(const struct client *c, const struct command *cmd, uint32_t argc,
 		     const struct arg *argv, bool is_error)
 {
-	ran_until(c, cmd, argc, argv, is_error, clock_mono_ns());
+	dispatch_ran_until(c, cmd, argc, argv, is_error, clock_mono_ns());
 }
 
 static enum dispatch_result run_handler(struct client *c, const struct command *cmd, uint32_t argc,
@@ -282,7 +280,7 @@ static enum dispatch_result run_handler(struct client *c, const struct command *
 		return DISPATCH_PARK;
 	if (c->wait == WAIT_ANSWER && c->last) {
 		c->last->command = cmd->id; /* to a transaction it is EXEC */
-		c->last->began_ns = lap_ns;
+		c->last->began_ns = dispatch_lap_ns;
 		slowlog_keep(c->last, cmd, argc, argv);
 		return DISPATCH_DONE;
 	}
@@ -303,7 +301,7 @@ static void run_queued(struct client *c, const struct command *cmd, uint32_t arg
 	} else if (cmd->id == COMMAND_monitor) {
 		client_error(c, "ERR MONITOR isn't allowed for DENY BLOCKING client");
 	} else {
-		lap_ns = clock_mono_ns();
+		dispatch_lap_ns = clock_mono_ns();
 		if (cmd->traits & TRAIT_AUDITED)
 			audit_begin(c, cmd, argc, argv);
 		if (run_handler(c, cmd, argc, argv) == DISPATCH_DONE &&
@@ -321,12 +319,12 @@ static enum dispatch_result load_script(struct client *c, const struct command *
 					const struct arg *argv)
 {
 	uint64_t epoch = scripts_epoch();
-	lap_ns = clock_mono_ns();
+	dispatch_lap_ns = clock_mono_ns();
 	if (!c->first && loaded_answer(c, &argv[2])) { /* else a SCRIPT FLUSH may be in flight */
 		ran_here(c, cmd, argc, argv, false);
 		return DISPATCH_DONE;
 	}
-	lap_ns = 0;
+	dispatch_lap_ns = 0;
 	enum dispatch_result result = route(c, cmd, argc, argv);
 	if (result == DISPATCH_DONE)
 		loaded_expect(c, &argv[2], epoch);
@@ -337,7 +335,7 @@ static enum dispatch_result load_script(struct client *c, const struct command *
 static enum dispatch_result route_as(struct client *c, const struct command *cmd, uint16_t id,
 				     const struct arg *argv)
 {
-	lap_ns = 0;
+	dispatch_lap_ns = 0;
 	enum dispatch_result result = route(c, &command_table[id], 1, argv);
 	proxy.page->commands[cmd->id].calls += result == DISPATCH_DONE;
 	return result;
@@ -346,8 +344,8 @@ static enum dispatch_result route_as(struct client *c, const struct command *cmd
 static enum dispatch_result run(struct client *c, const struct command *cmd, uint32_t argc,
 				const struct arg *argv)
 {
-	if (lap_ns == 0 && (cmd->where == RUN_PROXY || (cmd->flags & CMD_DIRECT)))
-		lap_ns = clock_mono_ns();
+	if (dispatch_lap_ns == 0 && (cmd->where == RUN_PROXY || (cmd->flags & CMD_DIRECT)))
+		dispatch_lap_ns = clock_mono_ns();
 	if (cmd->id == COMMAND_exec && c->transaction)
 		return transaction_exec(c, &argv[0], dispatch_refusal, run_queued);
 	if (cmd->id == COMMAND_watch && !c->transaction)
@@ -368,7 +366,7 @@ static enum dispatch_result run(struct client *c, const struct command *cmd, uin
 		ran_here(c, cmd, argc, argv, false);
 		return DISPATCH_DONE;
 	}
-	lap_ns = 0;
+	dispatch_lap_ns = 0;
 	if (cmd->parent == COMMAND_object)
 		direct_flush_samples(); /* IDLETIME and FREQ show earlier reads */
 	if ((cmd->flags & CMD_SCRIPT) && !scripts_announce(cmd, &argv[1])) {
@@ -423,9 +421,9 @@ static void each_command(const void *source, admit_visit_fn visit, void *arg)
 		visit(p->cmd, p->argc, p->argv, arg);
 }
 
-__attribute__((noinline)) static enum admission admit_first(const struct client *c,
-							    const struct command *cmd,
-							    uint32_t argc, const struct arg *argv)
+__attribute__((noinline)) enum admission dispatch_admit(const struct client *c,
+							const struct command *cmd, uint32_t argc,
+							const struct arg *argv)
 {
 	const struct parsed parsed = { c, cmd, argc, argv };
 	struct admit_request r = { cmd->flags, c->user == &loader_user, each_command, &parsed };
@@ -650,7 +648,8 @@ static bool refuses_as_stale(const struct client *c, const struct command *cmd)
 static enum dispatch_result check_node(struct client *c, struct call *call)
 {
 	const struct command *cmd = call->cmd;
-	call->admission = admit_is_open() ? ADMIT_RUN : admit_first(c, cmd, call->argc, call->argv);
+	call->admission =
+		admit_is_open() ? ADMIT_RUN : dispatch_admit(c, cmd, call->argc, call->argv);
 	if (call->admission == ADMIT_READ_ONLY)
 		return reject_with(c, cmd, ERR_READ_ONLY_REPLICA);
 	if (call->admission == ADMIT_UNSAVED)
@@ -764,7 +763,7 @@ static void follow_other_clients(const struct client *c, struct call *call)
 
 static enum dispatch_result run_single_shard_script(struct client *c, const struct call *call)
 {
-	lap_ns = 0;
+	dispatch_lap_ns = 0;
 	used_note(call->cmd, &call->argv[1]);
 	return route_confined(c, call->cmd, (unsigned)call->script_shard, call->argc, call->argv);
 }
@@ -833,132 +832,4 @@ enum dispatch_result dispatch(struct client *c, uint32_t argc, const struct arg 
 		return r;
 	follow_other_clients(c, &call);
 	return execute(c, &call);
-}
-
-/* ---- a window of commands ---- */
-
-/* Returns true if the stages of dispatch() would do nothing for this connection, but for the checks
- * in passes_alone(). Whoever adds a condition to a stage must add it here or there. */
-static bool is_client_plain(const struct client *c)
-{
-	const uint32_t harmless = CLIENT_DIRTY | CLIENT_HOLDS_OUTPUT | CLIENT_NO_EVICT |
-				  CLIENT_NO_TOUCH | CLIENT_RESTRICTED | CLIENT_TRACKS |
-				  CLIENT_IS_TARGET | CLIENT_READS_REPLICAS | CLIENT_CAPA_REDIRECT;
-	return (c->flags & ~harmless) == CLIENT_AUTHENTICATED && !c->transaction && !c->answering &&
-	       !c->move && !c->suspended && !c->is_sentinel && !c->is_unreachable &&
-	       !c->speculation.is_active && c->user != &loader_user && !group_has(c) &&
-	       !pubsub_is_on(c);
-}
-
-/* The same for the node. */
-static bool is_node_plain(void)
-{
-	const struct settings *s = &proxy.settings;
-	const struct cluster_mode mode = cluster_mode(s);
-	const bool watches_commands = proxy.is_monitored || proxy.quarantine_count > 0 || hotkeys ||
-				      key_sampler || s->otlp_endpoint[0] != '\0' ||
-				      !command_may_share_time(s->slowlog_log_slower_than);
-	const bool lacks_data = shards_loading() || loader_is_active() || gated_ms != 0 ||
-				syncing_ms != 0 || (proxy.has_primary && torn_look() != NULL);
-	const bool may_refuse = proxy.may_redirect || primary_may_hold() ||
-				!s->replica_serve_stale_data || proxy.clock->import.holders != 0;
-	const bool orders_commands = (mode.holds_replies && !mode.replies_need_majority) ||
-				     strong_is_congested() || queued_has_group() ||
-				     message_order_has_events(CMD_WRITE | CMD_READONLY);
-	return !watches_commands && !lacks_data && !may_refuse && !orders_commands;
-}
-
-/* The checks that depend on the command. They answer nothing: dispatch() repeats them. */
-static inline bool passes_alone(struct client *c, const struct keyed_call *call, bool is_open)
-{
-	const struct command *cmd = call->cmd;
-	const uint32_t argc = call->argc;
-	const struct arg *argv = call->argv;
-	if (((c->flags & CLIENT_RESTRICTED) && !users_allow(c, cmd, argc, argv)) ||
-	    (!is_open && admit_first(c, cmd, argc, argv) != ADMIT_RUN))
-		return false;
-	if ((cmd->flags & CMD_WRITE) &&
-	    (throttle_refuses(c, cmd, argc, argv) || throttle_limits_pipeline(c, cmd) ||
-	     budget_awaits_release(cmd->flags)))
-		return false;
-	if (!yield_concerns(cmd))
-		return true;
-	c->yield.since_ns = 0;
-	return yield_admit(c, cmd, argc, argv) == DISPATCH_DONE;
-}
-
-/* The last read takes what is left of the time, since a long reply ends direct_read(). */
-static void count_reads(const struct client *c, const struct keyed_call *calls, unsigned n)
-{
-	const uint64_t now_ns = clock_mono_ns(), share_ns = command_time_share(now_ns - lap_ns, n);
-	const struct keyed_call *last = &calls[n - 1];
-	for (const struct keyed_call *call = calls, *end = calls; call < last; call = end) {
-		while (end < last && end->cmd == call->cmd)
-			end++;
-		stats_count_calls(call->cmd, share_ns, (unsigned)(end - call));
-	}
-	lap_ns += share_ns * (n - 1);
-	ran_until(c, last->cmd, last->argc, last->argv, false, now_ns);
-}
-
-/* Answers the reads with which the window begins, and returns how many. Sets *ret_has_missed if the
- * first one has to go to its worker. */
-static unsigned read_window(struct client *c, const struct window *w, bool is_open,
-			    bool *ret_has_missed)
-{
-	unsigned n = 0;
-	if (!direct_may_read(c))
-		return 0;
-	while (n < w->count && answer_kind_of(w->calls[n].cmd) != NULL &&
-	       passes_alone(c, &w->calls[n], is_open))
-		n++;
-	if (n == 0)
-		return 0;
-	if (lap_ns == 0)
-		lap_ns = clock_mono_ns();
-	n = direct_read(c, w->calls, n);
-	if (n > 0)
-		count_reads(c, w->calls, n);
-	*ret_has_missed = n == 0;
-	return n;
-}
-
-/* Sends the commands from `n` on, and returns the first that it has not. With a request in flight,
- * the connection's reads go to the workers too. */
-static unsigned send_window(struct client *c, const struct window *w, unsigned n, bool is_open)
-{
-	/* Long replies and short memory are checked between windows. */
-	const bool is_costly = proxy.is_crowded || c->reply_bytes >= LONG_REPLY_BYTES ||
-			       c->last_reply_bytes >= LONG_REPLY_BYTES;
-	const unsigned end = is_costly ? MIN(n + 1, w->count) : w->count;
-	struct route_sender sender;
-	lap_ns = 0;
-	route_begin(&sender, c);
-	while (n < end && w->calls[n].cmd->where == RUN_ONE &&
-	       passes_alone(c, &w->calls[n], is_open) && route_plain(&sender, c, &w->calls[n]))
-		n++;
-	return n;
-}
-
-unsigned dispatch_window(struct client *c, unsigned most)
-{
-	static struct window w;
-	bool has_missed = false;
-	if (!is_client_plain(c) || !is_node_plain())
-		return 0;
-	window_fill(&w, c, MIN(most, (unsigned)WINDOW_CALLS));
-	if (w.count == 0)
-		return 0;
-	const bool is_open = admit_is_open();
-	unsigned n = read_window(c, &w, is_open, &has_missed);
-	if (n == 0 || (n < w.count && answer_kind_of(w.calls[n].cmd) == NULL))
-		n = send_window(c, &w, n, is_open);
-	if (n == 0)
-		return 0;
-	proxy_stats()->direct_read_misses += has_missed;
-	proxy_stats()->requests += n;
-	c->last_command = w.calls[n - 1].cmd;
-	c->total_commands += n;
-	c->in_at = w.ends[n - 1];
-	return n;
 }

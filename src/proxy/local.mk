@@ -57,6 +57,8 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/direct/answer.c \
 	src/proxy/direct/range.c \
 	src/proxy/dispatch.c \
+	src/proxy/dispatch/window.c \
+	src/proxy/dispatch/window_run.c \
 	src/proxy/drain.c \
 	src/proxy/feature_hooks.c \
 	src/proxy/feed/cuts.c \
@@ -81,6 +83,7 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/multi/transaction_reply.c \
 	src/proxy/multi/transaction_request.c \
 	src/proxy/multi/transaction_search.c \
+	src/proxy/multi/transaction_whole.c \
 	src/proxy/persist/export.c \
 	src/proxy/persist/migrate.c \
 	src/proxy/persist/migrator.c \
@@ -171,7 +174,6 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/util/quote.c \
 	src/proxy/util/redact.c \
 	src/proxy/util/table.c \
-	src/proxy/window.c \
 	src/proxy/yield.c
 src_proxy_libproxy_a_CPPFLAGS = $(PROXY_CPPFLAGS)
 

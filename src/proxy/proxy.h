@@ -418,6 +418,7 @@ struct keyed_call {
 	const struct arg *argv;
 	uint32_t argc, key_count;
 	const struct read_lookup *keys; /* those of consecutive calls are consecutive */
+	bool is_spread;                 /* they are on several shards */
 };
 enum { KEYED_KEYS_MAX = 128 }; /* of all calls that are passed together */
 

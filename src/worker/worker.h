@@ -109,6 +109,7 @@ struct run {
 		size_t freed_count;
 	} begin;             /* of the running request */
 	uint64_t reply_tail; /* behind their replies */
+	uint64_t timed_ns;   /* when the clock was last read */
 	uint64_t share_ns, uncounted_ns;
 	uint64_t joined; /* the sum of `count` over all committed runs */
 	struct run_member {

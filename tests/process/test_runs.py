@@ -127,5 +127,39 @@ def test_a_request_gets_the_memory_that_the_one_before_has_freed(make_cluster):
 def test_the_slow_log_names_the_slow_request_of_a_run(make_cluster):
     node = make_cluster(shards=1, slowlog_log_slower_than=1000)
     call(connect_one(node), "SETRANGE", "large", 100 << 20, "x")
-    together(node, [("INCR", "n"), ("DIGEST", "large"), ("INCR", "n")])
-    assert [b"DIGEST", b"large"] in [entry[3] for entry in call(connect_one(node), "SLOWLOG", "GET")]
+    together(node, [("INCR", "n"), ("DIGEST", "large"), ("INCR", "n"), ("BITCOUNT", "large"), ("INCR", "n")])
+    logged_commands = [entry[3] for entry in call(connect_one(node), "SLOWLOG", "GET")]
+    assert [b"DIGEST", b"large"] in logged_commands and [b"BITCOUNT", b"large"] in logged_commands
+
+
+def test_a_rollback_leaves_no_trace_in_transactions_and_watches(make_cluster):
+    node = make_cluster(shards=1, **logged())
+    early, late, other = wires = [connect_one(node) for _ in range(3)]
+    call(other, "SET", "h", DAMAGED)
+    call(early, "WATCH", "a")
+    transaction = [("MULTI",), ("INCR", "n"), ("EXEC",)]
+    replies = together(node, [("WATCH", "b"), *transaction], [("WATCH", "n"), *transaction], [("INCR", "n"), ("PFADD", "h", 1)], wires=wires)
+    assert list(map(codes, replies)) == [["OK", "OK", "QUEUED", [1]], ["OK", "OK", "QUEUED", [2]], [3, "INVALIDOBJ"]]
+    assert node.client().info("clients")["total_watched_keys"] == 0
+
+
+def test_a_write_of_the_same_run_aborts_a_transaction(make_cluster):
+    node = make_cluster(shards=1)
+    commands = [("INCR", "n"), ("WATCH", "n"), ("INCR", "n"), ("MULTI",), ("INCR", "n"), ("EXEC",), ("GET", "n")]
+    assert together(node, commands) == [[1, "OK", 2, "OK", "QUEUED", None, b"2"]]
+
+
+def test_a_whole_transaction_is_counted_and_checked_like_a_queued_one(make_cluster):
+    def results(**settings):
+        node = make_cluster(**settings)
+        wire = connect_one(node)
+        call(wire, "ACL", "SETUSER", "u", "on", "nopass", "~{a}*", "+@all")
+        commands = [("MULTI",), ("SET", "{a}1", "x"), ("INCR", "{a}1"), ("RENAME", "{a}1", "{a}2"), ("DEL", "{a}2"), ("EXEC",)]
+        replies = [wire.pipeline(commands), call(wire, "AUTH", "u", "any"), wire.pipeline(commands),
+                   wire.pipeline([("MULTI",), ("GET", "{a}1"), ("GET", "b"), ("EXEC",)])]
+        call(wire, "ACL", "SETUSER", "u", "-multi")
+        replies.append(wire.pipeline(commands))
+        stats = node.client().info("commandstats")
+        return replies, {name: (row["calls"], row["failed_calls"], row["rejected_calls"]) for name, row in stats.items()}
+
+    assert results() == results(**ALONE)

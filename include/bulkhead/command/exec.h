@@ -173,8 +173,10 @@ struct exec {
 	/* A deferred command of EXEC, whose shard sends the reply to the proxy itself. */
 	bool is_reply_direct;
 	bool is_reply_unused; /* by the calling script, unless it is an error */
-	bool has_scanned;     /* a value of any length, which a short command rarely does */
-	uint8_t reach;        /* enum script_reach; set by EVAL and EVALSHA */
+	/* No later request may share its transaction: it has read a value of any length, or has
+	 * done what a rollback would not undo. */
+	bool ends_run;
+	uint8_t reach; /* enum script_reach; set by EVAL and EVALSHA */
 };
 
 /* Before other shards' data is read: nothing is put off any more. If that fails, x is aborted. */

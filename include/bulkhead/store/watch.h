@@ -28,6 +28,8 @@ bool watch_claim(struct shard *sh, const struct watcher_id *id, unsigned db, con
 enum { WATCH_KEY_OVERHEAD = 96 };
 /* The memory that its keys take here. */
 uint64_t watch_bytes(const struct shard *sh, const struct watcher_id *id);
+/* Returns true if it is older than the open transaction, whose rollback would not restore it. */
+bool watch_is_committed(const struct shard *sh, const struct watcher_id *id);
 /* How often watch_add() was called for it; -1: one of its keys was changed, or has expired. */
 int64_t watch_look(struct shard *sh, const struct watcher_id *id);
 void watch_remove(struct shard *sh, const struct watcher_id *id);

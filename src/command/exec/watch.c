@@ -50,6 +50,7 @@ void run_shard_watch(struct exec *x)
 		exec_error(x, ERR_OOM_NODE);
 		return;
 	}
+	x->ends_run = watch_is_committed(x->sh, &id);
 	for (uint32_t i = 2; i < x->argc && !x->is_aborted; i++) {
 		struct key k;
 		exec_key(x, i, &k);
@@ -84,6 +85,7 @@ void run_shard_unwatch(struct exec *x)
 	struct watcher_id id;
 	if (!watch_read_id(x, &id))
 		return;
+	x->ends_run = watch_is_committed(x->sh, &id);
 	watch_remove(x->sh, &id);
 	resp_write_ok(x->reply);
 }

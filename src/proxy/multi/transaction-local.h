@@ -147,6 +147,7 @@ struct transaction *transaction_of_request(const struct pending *p);
 
 /* Sends the shards' commands of t, which is c's. A refusal is c's next reply. */
 enum dispatch_result transaction_send(struct client *c, const struct transaction *t);
+struct transaction_head transaction_head_of(const struct client *c, uint32_t flags, uint32_t count);
 
 /* ---- transaction_forecast.c ---- */
 

@@ -86,6 +86,11 @@ bool transaction_has_write(const struct client *c);
 const struct command *transaction_kind(const struct client *c);
 /* Returns the shards on which the queued commands may publish messages. */
 uint64_t transaction_message_shards(const struct client *c);
+/* Runs MULTI, these calls of one shard, and EXEC. Their arguments follow TRANSACTION_ARGS free ones
+ * in `argv`. Returns false, and answers nothing, if a command would wait or be refused. */
+enum { TRANSACTION_WHOLE_MAX = 32 };
+bool transaction_send_whole(struct client *c, const struct keyed_call *calls, unsigned count,
+			    struct arg *argv);
 /* WATCH: asks the shards of the keys. */
 enum dispatch_result transaction_watch(struct client *c, uint32_t argc, const struct arg *argv);
 /* c watches nothing any more. */

@@ -208,15 +208,21 @@ static uint64_t request_add_all(struct request *r, const struct transaction *t, 
 	return shards;
 }
 
-static void request_end(struct request *r, const struct client *c, const struct transaction *t)
+struct transaction_head transaction_head_of(const struct client *c, uint32_t flags, uint32_t count)
 {
-	struct transaction_head head = {
-		.flags = transaction_flags_of(t) | r->flags,
-		.count = r->count,
+	return (struct transaction_head){
+		.flags = flags,
+		.count = count,
 		.watching = c->watch.shards,
 		.watched = c->watch.has_failed ? -1 : c->watch.named, /* no count matches -1 */
 		.watcher = transaction_watcher_of(c),
 	};
+}
+
+static void request_end(struct request *r, const struct client *c, const struct transaction *t)
+{
+	const struct transaction_head head =
+		transaction_head_of(c, transaction_flags_of(t) | r->flags, r->count);
 	memcpy(r->table.data, &head, sizeof(head));
 	r->argv[0] = (struct arg){ (const uint8_t *)"exec", 4 };
 	r->argv[1] = (struct arg){ (const uint8_t *)r->table.data, (uint32_t)r->table.len };

@@ -129,7 +129,7 @@ static void mark_in_group(uint64_t *mark, unsigned shard)
 	*mark = IN_GROUP;
 }
 
-void queued_note_key(const struct command *cmd, unsigned shard, const struct key *key)
+bool queued_note_key(const struct command *cmd, unsigned shard, const struct key *key)
 {
 	const uint64_t hash = key->hash, at = hash % KEY_MARKS;
 	add_written(shard, at, key_bit(hash));
@@ -137,8 +137,10 @@ void queued_note_key(const struct command *cmd, unsigned shard, const struct key
 	mark_in_ring(&marks[shard].keys[QUEUED_WRITE][at], shard);
 	if (may_push(cmd))
 		mark_in_ring(&marks[shard].keys[QUEUED_PUSH][at], shard);
-	if (cmd->traits & TRAIT_SERVES_MOVE)
-		queued_note_unnamed(shard);
+	if (!may_serve_move(cmd))
+		return false;
+	queued_note_unnamed(shard);
+	return true;
 }
 
 void queued_note_unnamed(unsigned shard)

@@ -43,9 +43,11 @@ void route_locate(struct read_lookup *ret, const struct arg *key)
 bool route_is_plain(const struct command *cmd)
 {
 	/* SET and BITFIELD have a find_keys only to tell how they use their key. */
-	const bool may_have_others = cmd->find_keys && !(cmd->key_flags & KEY_VARIABLE);
-	return cmd->where == RUN_ONE && cmd->first_key == 1 && cmd->last_key == 1 &&
-	       !may_have_others && !(cmd->flags & (CMD_SCRIPT | CMD_BLOCKING | CMD_NEEDS_RULES)) &&
+	const bool may_have_others =
+		cmd->find_keys && (cmd->where != RUN_ONE || !(cmd->key_flags & KEY_VARIABLE));
+	return (cmd->where == RUN_ONE || cmd->where == RUN_SPLIT || cmd->where == RUN_HOME) &&
+	       cmd->first_key == 1 && !may_have_others &&
+	       !(cmd->flags & (CMD_SCRIPT | CMD_BLOCKING | CMD_NEEDS_RULES)) &&
 	       !(cmd->key_flags & KEY_NOT_KEY);
 }
 
@@ -71,29 +73,21 @@ static inline bool open_shard(struct route_sender *s, unsigned shard)
 	return true;
 }
 
-static inline void note_write(const struct command *cmd, const struct read_lookup *k)
+bool route_prepare(struct route_sender *s, struct client *c, const struct command *cmd,
+		   unsigned shard, uint32_t body_bytes)
 {
-	if (cmd->flags & CMD_WRITE)
-		queued_note_key(cmd, k->shard, &k->key);
-	if (cmd->traits & TRAIT_SERVES_MOVE)
-		batch_writes.shards |= 1ull << k->shard;
-	else if (cmd->flags & CMD_WRITE)
-		partset_add(&batch_writes.partitions, k->key.partition);
+	struct request_writer *ring = &proxy.shards[shard].writer;
+	const uint32_t bytes = request_record_bytes(body_bytes);
+	return open_shard(s, shard) && body_bytes <= request_inline_body_max(ring) &&
+	       !batch_cannot_link(c, 1ull << shard) && batch_keep_order(c, cmd, shard, bytes) &&
+	       request_writer_leaves(ring, bytes, ring->size / RING_RESERVE_PART);
 }
 
-bool route_plain(struct route_sender *s, struct client *c, const struct keyed_call *call)
+void route_write(struct route_sender *s, struct client *c, const struct command *cmd,
+		 unsigned shard, uint32_t argc, const struct arg *argv, uint32_t body_bytes)
 {
-	const struct command *cmd = call->cmd;
-	const unsigned shard = call->keys->shard;
 	struct shard_link *l = &proxy.shards[shard];
-	uint32_t body_bytes = call->argc * (uint32_t)sizeof(struct request_arg);
-	for (uint32_t i = 0; i < call->argc; i++)
-		body_bytes += call->argv[i].len;
 	const uint32_t bytes = request_record_bytes(body_bytes);
-	if (!open_shard(s, shard) || body_bytes > request_inline_body_max(&l->writer) ||
-	    batch_cannot_link(c, 1ull << shard) || !batch_keep_order(c, cmd, shard, bytes) ||
-	    !request_writer_leaves(&l->writer, bytes, l->writer.size / RING_RESERVE_PART))
-		return false;
 	struct request_head *record = request_writer_reserve(&l->writer, bytes);
 	*record = s->head;
 	record->bytes = bytes;
@@ -101,13 +95,36 @@ bool route_plain(struct route_sender *s, struct client *c, const struct keyed_ca
 	record->token = pending_token(single_begin(c, cmd, shard));
 	record->order = s->horizons[shard];
 	record->shards = 1ull << shard;
-	record->argc = call->argc;
+	record->argc = argc;
 	record->body_bytes = body_bytes;
-	request_body_write_inline(record + 1, call->argv, call->argc);
+	request_body_write_inline(record + 1, argv, argc);
 	batch_submit(l);
 	l->in_flight++;
 	proxy.in_flight++;
-	note_write(cmd, call->keys);
+}
+
+void route_note_writes(const struct keyed_call *call)
+{
+	const struct command *cmd = call->cmd;
+	if (cmd->where == RUN_CHANNEL)
+		(void)queued_note_key(cmd, call->keys->shard, &call->keys->key);
+	for (uint32_t i = 0; i < call->key_count && (cmd->flags & CMD_WRITE); i++) {
+		const struct read_lookup *k = &call->keys[i];
+		if (queued_note_key(cmd, k->shard, &k->key))
+			batch_writes.shards |= 1ull << k->shard;
+		else
+			partset_add(&batch_writes.partitions, k->key.partition);
+	}
+}
+
+bool route_plain(struct route_sender *s, struct client *c, const struct keyed_call *call)
+{
+	const unsigned shard = call->keys->shard;
+	const uint32_t body_bytes = route_body_bytes(call->argc, call->argv);
+	if (!route_prepare(s, c, call->cmd, shard, body_bytes))
+		return false;
+	route_write(s, c, call->cmd, shard, call->argc, call->argv, body_bytes);
+	route_note_writes(call);
 	return true;
 }
 
@@ -116,8 +133,8 @@ bool route_plain_alone(struct client *c, const struct command *cmd, uint32_t arg
 {
 	struct route_sender sender;
 	struct read_lookup key;
-	if (!route_is_plain(cmd) || argc < 2 || argc > ALONE_ARGS_MAX ||
-	    c->grouping >= GROUPING_NEEDED)
+	if (cmd->last_key != 1 || cmd->where != RUN_ONE || !route_is_plain(cmd) || argc < 2 ||
+	    argc > ALONE_ARGS_MAX || c->grouping >= GROUPING_NEEDED)
 		return false;
 	for (uint32_t i = 0; i < argc; i++) {
 		if (argv[i].len >= REQUEST_INLINE_MAX)
@@ -125,5 +142,5 @@ bool route_plain_alone(struct client *c, const struct command *cmd, uint32_t arg
 	}
 	route_locate(&key, &argv[1]);
 	route_begin(&sender, c);
-	return route_plain(&sender, c, &(struct keyed_call){ cmd, argv, argc, 1, &key });
+	return route_plain(&sender, c, &(struct keyed_call){ cmd, argv, argc, 1, &key, false });
 }

@@ -318,6 +318,15 @@ bool watch_any_key(const struct shard *sh, const struct watcher_id *id,
 	return w != NULL;
 }
 
+bool watch_is_committed(const struct shard *sh, const struct watcher_id *id)
+{
+	const struct watcher *watcher = sh->watches ? *place_of(sh->watches, id) : NULL;
+	const struct watcher *created = watcher ? sh->watches->created : NULL;
+	while (created && created != watcher)
+		created = created->next_new;
+	return watcher && !created;
+}
+
 int64_t watch_look(struct shard *sh, const struct watcher_id *id)
 {
 	struct watcher *watcher = sh->watches ? *place_of(sh->watches, id) : NULL;

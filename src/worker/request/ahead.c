@@ -6,7 +6,7 @@
 
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/short.h"
-#include "bulkhead/command/table.h"
+#include "bulkhead/command/transaction.h"
 
 /* All bodies should fit the cache. The second limit includes the vector of arguments. */
 enum { BODY_BYTES_MAX = 2560, LOADED_BYTES_MAX = 8 << 10 };
@@ -34,6 +34,8 @@ static void add_keys(struct ahead *a, const struct ahead_record *rec)
 	uint32_t i = (uint32_t)cmd->first_key, argc = rec->body.argc;
 	if (cmd->where == RUN_SCRIPT && argc > 3 && argv[2].len == 1 && argv[2].ptr[0] != '0')
 		add_key(a, rec->head.db, &argv[3], 0); /* KEYS[1] */
+	if (cmd->id == COMMAND_shard_exec && argc > TRANSACTION_ARGS + 1)
+		add_key(a, rec->head.db, &argv[TRANSACTION_ARGS + 1], 0); /* mostly a key */
 	if (cmd->first_key <= 0 || i >= argc)
 		return;
 	if (cmd->last_key == -1) {

@@ -3,13 +3,14 @@
  *
  * A run ends wherever the worker would have done something between two requests: served a blocked
  * client, delivered a message, evicted, or refused a write. It also ends after a request that has
- * done much work, because only the last request is timed (command_time_share()).
+ * done much work or taken long, because only the last one can be slow (command_time_share()).
  *
  * Invariant: each request gets the reply that it would have got alone.
  */
 #include "request/run.h"
 
 #include "bulkhead/base/clock.h"
+#include "bulkhead/command/transaction.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/tx.h"
@@ -24,28 +25,55 @@
 enum { MUCH_WORK_BYTES = 8192 };
 enum { SHARED_FLAGS = REQUEST_MAY_DEBUG | REQUEST_NO_TOUCH };
 
-static bool find_is_short(const struct command *cmd)
+/* A short command takes about a microsecond. The clock tells whether a timed one was as quick. */
+enum kind { KIND_UNKNOWN, KIND_ALONE, KIND_SHORT, KIND_TIMED };
+
+static enum kind find_kind(const struct command *cmd)
 {
-	return ((cmd->flags & CMD_FAST) || (cmd->traits & TRAIT_SHORT)) &&
-	       (cmd->where == RUN_ONE || cmd->where == RUN_SPLIT) && cmd->first_key == 1 &&
-	       !(cmd->flags & (CMD_SCRIPT | CMD_BLOCKING | CMD_ADMIN | CMD_INTERNAL)) &&
-	       !(cmd->traits & (TRAIT_RUNS_IN_STEPS | TRAIT_AUDITED)) &&
-	       command_handler(cmd->id) != NULL;
+	const uint32_t harmless = TRAIT_REMOTE_READ | TRAIT_READS_DATA | TRAIT_TAKES_NOTHING |
+				  TRAIT_SERVES_MOVE | TRAIT_SHORT;
+	if (cmd->id == COMMAND_shard_watch || cmd->id == COMMAND_shard_unwatch)
+		return KIND_SHORT;
+	if ((cmd->where != RUN_ONE && cmd->where != RUN_SPLIT && cmd->where != RUN_HOME &&
+	     cmd->where != RUN_CHANNEL) ||
+	    (cmd->flags & (CMD_SCRIPT | CMD_BLOCKING | CMD_ADMIN | CMD_INTERNAL)) ||
+	    (cmd->traits & ~harmless) || (cmd->first_key <= 0 && cmd->where != RUN_CHANNEL) ||
+	    command_handler(cmd->id) == NULL)
+		return KIND_ALONE;
+	return (cmd->flags & CMD_FAST) || (cmd->traits & TRAIT_SHORT) ? KIND_SHORT : KIND_TIMED;
 }
 
-static bool is_short(unsigned command)
+static enum kind kind_of(unsigned command)
 {
-	static enum { UNKNOWN, SHORT, OTHER } __attribute__((packed)) kinds[COMMAND__COUNT];
-	if (__builtin_expect(kinds[command] == UNKNOWN, 0))
-		kinds[command] = find_is_short(&command_table[command]) ? SHORT : OTHER;
-	return kinds[command] == SHORT;
+	static uint8_t kinds[COMMAND__COUNT];
+	if (__builtin_expect(kinds[command] == KIND_UNKNOWN, 0))
+		kinds[command] = (uint8_t)find_kind(&command_table[command]);
+	return kinds[command];
+}
+
+static bool may_transaction_share(uint32_t argc, const struct arg *argv)
+{
+	const struct exec x = { .argc = argc, .argv = argv };
+	struct transaction_head head;
+	if (!transaction_read_head(&x, &head))
+		return false;
+	for (uint32_t i = 0; i < head.count; i++) {
+		const unsigned command = transaction_entry_at(&x, i).command;
+		if (command >= COMMAND__COUNT || kind_of(command) == KIND_ALONE)
+			return false;
+	}
+	return true;
 }
 
 /* If a member's run remains unsent, it is split by key, so that each write is replayed alone. */
-static bool may_share(const struct worker *w, const struct command *cmd, uint32_t argc)
+static inline bool may_share(const struct worker *w, const struct command *cmd, uint32_t argc,
+			     const struct arg *argv)
 {
-	return is_short(cmd->id) &&
-	       (w->gossip == NULL || cmd->last_key == 1 || argc <= 1u + (uint32_t)cmd->key_step);
+	if (w->gossip != NULL && cmd->last_key != 1 &&
+	    (cmd->first_key != 1 || argc > 1u + (uint32_t)cmd->key_step))
+		return false;
+	return cmd->id == COMMAND_shard_exec ? may_transaction_share(argc, argv)
+					     : kind_of(cmd->id) != KIND_ALONE;
 }
 
 /* Asks once for all requests that have been read ahead what serve_admits() asks for each. */
@@ -57,7 +85,7 @@ static bool may_begin(struct worker *w, const struct link *l, const struct reque
 		.sh = &w->shard, .cmd = &command_table[COMMAND_set], .argv = &all, .argc = 1
 	};
 	return first->kind == REQUEST_SINGLE && !(first->flags & ~SHARED_FLAGS) &&
-	       may_share(w, x->cmd, x->argc) && !l->is_dead &&
+	       may_share(w, x->cmd, x->argc, x->argv) && !l->is_dead &&
 	       command_may_share_time(w->settings.slowlog_log_slower_than) &&
 	       causal_refusal(w, &write) == NULL &&
 	       (!w->checks_ownership || ownership_leads_all()) &&
@@ -71,7 +99,7 @@ static bool may_join(struct worker *w, struct link *l, const struct request_head
 	return next->is_loaded && head->kind == REQUEST_SINGLE && head->flags == before->flags &&
 	       (head->order <= before->order ||
 		head->order <= atomic_load_explicit(&w->page->done, memory_order_relaxed)) &&
-	       may_share(w, &command_table[head->command], next->body.argc) &&
+	       may_share(w, &command_table[head->command], next->body.argc, next->body.argv) &&
 	       command_arity_ok(&command_table[head->command], next->body.argc) &&
 	       next->position >= l->alone_until && next->position + 1 != l->lost_mark &&
 	       !request_is_withdrawn(&l->reader, next->position);
@@ -94,12 +122,22 @@ static bool leaves_work(struct worker *w, const struct exec *x)
 {
 	const struct shard *sh = &w->shard;
 	return x->is_aborted || x->needs_all || x->is_foreign || sh->post.letters.len > 0 ||
-	       w->notes.len > 0 || x->has_scanned || work_bytes(w) >= MUCH_WORK_BYTES ||
+	       w->notes.len > 0 || x->ends_run || work_bytes(w) >= MUCH_WORK_BYTES ||
 	       memory_is_over(sh) || waiters_are_ready(w);
+}
+
+static bool was_slow(struct run *run, const struct exec *x)
+{
+	if (kind_of(x->cmd->id) == KIND_SHORT)
+		return false;
+	const uint64_t before_ns = run->timed_ns;
+	run->timed_ns = clock_mono_ns();
+	return run->timed_ns - before_ns > COMMAND_SHARE_MAX_US * 1000ull;
 }
 
 void run_begin(struct worker *w)
 {
+	w->run.timed_ns = w->last_ns;
 	w->run.may_grow = true;
 	w->run.begin.used_bytes = arena_used_bytes(&w->shard);
 }
@@ -109,7 +147,7 @@ const struct ahead_record *run_next(struct worker *w, struct link *l,
 {
 	const struct ahead_record *next = w->run.may_grow ? ahead_after(&w->ahead, head) : NULL;
 	if (next == NULL || !may_join(w, l, head, next) || leaves_work(w, x) ||
-	    (w->run.count == 0 && !may_begin(w, l, head, x)))
+	    (w->run.count == 0 && !may_begin(w, l, head, x)) || was_slow(&w->run, x))
 		return NULL;
 	if (w->run.count == 0)
 		w->run.reply_tail = link_position(w, l)->reply_tail;
@@ -146,6 +184,7 @@ void run_advance(struct worker *w, struct link *l, const struct request_head *he
 	x->resp = next->head.resp;
 	x->client_id = sh->origin.client = next->head.client_id;
 	x->is_error = false;
+	x->queued = x->queued_at = 0;
 	w->page->open_position = next->position;
 	atomic_signal_fence(memory_order_seq_cst);
 	w->running = x;

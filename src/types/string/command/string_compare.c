@@ -31,7 +31,7 @@ void run_digest(struct exec *x)
 		resp_write_nil(x->reply, x->resp);
 		return;
 	}
-	x->has_scanned = true;
+	x->ends_run = true;
 	const uint64_t digest = htobe64(digest_of(e));
 	num_format_hex(text, (const uint8_t *)&digest, sizeof(digest));
 	resp_write_bulk(x->reply, text, DIGEST_DIGITS);
@@ -63,7 +63,7 @@ bool string_compare_option(struct exec *x, uint32_t *i, struct string_condition 
 	struct string_condition c = { .kind = IF_EQUAL + w, .arg = *i + 1 };
 	if (c.kind >= IF_DIGEST && !read_digest(x, &x->argv[c.arg], &c.digest))
 		return false;
-	x->has_scanned = c.kind >= IF_DIGEST;
+	x->ends_run = c.kind >= IF_DIGEST;
 	*ret = c;
 	*i = c.arg;
 	return true;

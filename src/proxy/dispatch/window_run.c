@@ -1,0 +1,203 @@
+/* Runs a window of commands (ADR 261). For most commands nearly all stages of dispatch() have
+ * nothing to do, which is found out here once for the whole window. Nothing here waits or answers
+ * an error: such a command is left to dispatch(). */
+#include "dispatch/dispatch-local.h"
+
+#include <sys/param.h>
+
+#include "bulkhead/base/clock.h"
+#include "bulkhead/base/cluster_mode.h"
+#include "bulkhead/command/arg.h"
+#include "acl/users.h"
+#include "budget.h"
+#include "direct.h"
+#include "direct/answer.h"
+#include "dispatch/window.h"
+#include "multi/transaction.h"
+#include "pubsub/audience.h"
+#include "pubsub/message_order.h"
+#include "pubsub/pubsub.h"
+#include "redirect/primary.h"
+#include "redirect/strong.h"
+#include "redirect/torn.h"
+#include "report/hotkeys.h"
+#include "routing/group.h"
+#include "routing/queued.h"
+#include "routing/shards.h"
+#include "routing/single.h"
+#include "routing/throttle.h"
+#include "session/loader.h"
+#include "stats/cross_shard.h"
+#include "stats/stats.h"
+#include "yield.h"
+
+/* Returns true if the stages of dispatch() would do nothing for this connection, but for the checks
+ * in passes_alone(). Whoever adds a condition to a stage must add it here or there. */
+static bool is_client_plain(const struct client *c)
+{
+	const uint32_t harmless = CLIENT_DIRTY | CLIENT_HOLDS_OUTPUT | CLIENT_NO_EVICT |
+				  CLIENT_NO_TOUCH | CLIENT_RESTRICTED | CLIENT_TRACKS |
+				  CLIENT_IS_TARGET | CLIENT_READS_REPLICAS | CLIENT_CAPA_REDIRECT;
+	return (c->flags & ~harmless) == CLIENT_AUTHENTICATED && !c->transaction && !c->answering &&
+	       !c->move && !c->suspended && !c->is_sentinel && !c->is_unreachable &&
+	       !c->speculation.is_active && c->user != &loader_user && !group_has(c) &&
+	       !pubsub_is_on(c);
+}
+
+/* The same for the node. */
+static bool is_node_plain(void)
+{
+	const struct settings *s = &proxy.settings;
+	const struct cluster_mode mode = cluster_mode(s);
+	const bool watches_commands = proxy.is_monitored || proxy.quarantine_count > 0 || hotkeys ||
+				      key_sampler || s->otlp_endpoint[0] != '\0' ||
+				      !command_may_share_time(s->slowlog_log_slower_than);
+	const bool lacks_data = shards_loading() || loader_is_active() || dispatch_awaits_peers() ||
+				(proxy.has_primary && torn_look() != NULL);
+	const bool may_refuse = proxy.may_redirect || primary_may_hold() ||
+				!s->replica_serve_stale_data || proxy.clock->import.holders != 0;
+	const bool orders_commands = (mode.holds_replies && !mode.replies_need_majority) ||
+				     strong_is_congested() || queued_has_group() ||
+				     message_order_has_events(CMD_WRITE | CMD_READONLY);
+	return !watches_commands && !lacks_data && !may_refuse && !orders_commands;
+}
+
+/* The checks that depend on the command. They answer nothing: dispatch() repeats them. */
+static inline bool passes_alone(struct client *c, const struct keyed_call *call, bool is_open)
+{
+	const struct command *cmd = call->cmd;
+	const uint32_t argc = call->argc;
+	const struct arg *argv = call->argv;
+	if (((c->flags & CLIENT_RESTRICTED) && !users_allow(c, cmd, argc, argv)) ||
+	    (!is_open && dispatch_admit(c, cmd, argc, argv) != ADMIT_RUN))
+		return false;
+	if ((cmd->flags & CMD_WRITE) &&
+	    (throttle_refuses(c, cmd, argc, argv) || throttle_limits_pipeline(c, cmd) ||
+	     budget_awaits_release(cmd->flags)))
+		return false;
+	if (!yield_concerns(cmd))
+		return true;
+	c->yield.since_ns = 0;
+	return yield_admit(c, cmd, argc, argv) == DISPATCH_DONE;
+}
+
+/* The last read takes what is left of the time, since a long reply ends direct_read(). */
+static void count_reads(const struct client *c, const struct keyed_call *calls, unsigned n)
+{
+	const uint64_t now_ns = clock_mono_ns(),
+		       share_ns = command_time_share(now_ns - dispatch_lap_ns, n);
+	const struct keyed_call *last = &calls[n - 1];
+	for (const struct keyed_call *call = calls, *end = calls; call < last; call = end) {
+		while (end < last && end->cmd == call->cmd)
+			end++;
+		stats_count_calls(call->cmd, share_ns, (unsigned)(end - call));
+	}
+	dispatch_lap_ns += share_ns * (n - 1);
+	dispatch_ran_until(c, last->cmd, last->argc, last->argv, false, now_ns);
+}
+
+/* Answers the reads with which the window begins, and returns how many. Sets *ret_has_missed if the
+ * first one has to go to its worker. */
+static unsigned read_window(struct client *c, const struct window *w, bool is_open,
+			    bool *ret_has_missed)
+{
+	unsigned n = 0;
+	if (!direct_may_read(c))
+		return 0;
+	while (n < w->count && answer_kind_of(w->calls[n].cmd) != NULL &&
+	       passes_alone(c, &w->calls[n], is_open))
+		n++;
+	if (n == 0)
+		return 0;
+	if (dispatch_lap_ns == 0)
+		dispatch_lap_ns = clock_mono_ns();
+	n = direct_read(c, w->calls, n);
+	if (n > 0)
+		count_reads(c, w->calls, n);
+	*ret_has_missed = n == 0;
+	return n;
+}
+
+/* A lone message may need no worker (direct.c), and one must not overtake another shard's. */
+static bool may_send_message(const struct client *c, const struct keyed_call *call)
+{
+	return c->first && !message_order_must_wait(c, 1ull << call->keys->shard) &&
+	       !cluster_mode(&proxy.settings).merges_causally;
+}
+
+/* Sends the commands from `n` on, and returns the first that it has not. With a request in flight,
+ * the connection's reads go to the workers too. */
+static unsigned send_window(struct client *c, const struct window *w, unsigned n, bool is_open)
+{
+	/* Long replies and short memory are checked between windows. */
+	const bool is_costly = proxy.is_crowded || c->reply_bytes >= LONG_REPLY_BYTES ||
+			       c->last_reply_bytes >= LONG_REPLY_BYTES;
+	const unsigned end = is_costly ? MIN(n + 1, w->count) : w->count;
+	struct route_sender sender;
+	dispatch_lap_ns = 0;
+	if (w->has_message)
+		audience_flush();
+	route_begin(&sender, c);
+	for (; n < end; n++) {
+		const struct keyed_call *call = &w->calls[n];
+		const bool is_message = call->cmd->where == RUN_CHANNEL;
+		if (call->is_spread || (is_message && !may_send_message(c, call)) ||
+		    !passes_alone(c, call, is_open) || !route_plain(&sender, c, call))
+			break;
+		c->message_shards |= (uint64_t)is_message << call->keys->shard;
+	}
+	return n;
+}
+
+static bool may_run(const struct client *c, enum command_id id)
+{
+	const struct arg name = arg_of_text(command_table[id].name);
+	return users_allow(c, &command_table[id], 1, &name);
+}
+
+/* Returns how many commands it has run, with MULTI and EXEC. */
+static unsigned send_transaction(struct client *c, struct window *w)
+{
+	_Static_assert((int)WINDOW_CALLS <= (int)TRANSACTION_WHOLE_MAX, "the table has room");
+	if ((c->flags & CLIENT_RESTRICTED) &&
+	    !(may_run(c, COMMAND_multi) && may_run(c, COMMAND_exec)))
+		return 0;
+	for (unsigned i = 0; i < w->count; i++) {
+		if (!passes_alone(c, &w->calls[i], true))
+			return 0;
+	}
+	if (!transaction_send_whole(c, w->calls, w->count, w->args))
+		return 0;
+	dispatch_lap_ns = 0;
+	proxy.page->commands[COMMAND_exec].calls++;
+	proxy_stats()->requests++;
+	c->last_command = &command_table[COMMAND_exec];
+	c->total_commands += w->count + 2;
+	c->in_at = w->ends[w->count];
+	return w->count + 2;
+}
+
+unsigned dispatch_window(struct client *c, unsigned most)
+{
+	static struct window w;
+	bool has_missed = false;
+	if (!is_client_plain(c) || !is_node_plain())
+		return 0;
+	window_fill(&w, c, MIN(most, (unsigned)WINDOW_CALLS));
+	if (w.count == 0)
+		return 0;
+	const bool is_open = admit_is_open();
+	if (w.is_transaction)
+		return is_open ? send_transaction(c, &w) : 0;
+	unsigned n = read_window(c, &w, is_open, &has_missed);
+	if (n == 0 || (n < w.count && answer_kind_of(w.calls[n].cmd) == NULL))
+		n = send_window(c, &w, n, is_open);
+	if (n == 0)
+		return 0;
+	proxy_stats()->direct_read_misses += has_missed;
+	proxy_stats()->requests += n;
+	c->last_command = w.calls[n - 1].cmd;
+	c->total_commands += n;
+	c->in_at = w.ends[n - 1];
+	return n;
+}
