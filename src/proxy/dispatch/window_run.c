@@ -168,6 +168,7 @@ static unsigned send_transaction(struct client *c, struct window *w)
 	}
 	if (!transaction_send_whole(c, w->calls, w->count, w->args))
 		return 0;
+	c->yield.has_pushed = true; /* as for any EXEC */
 	dispatch_lap_ns = 0;
 	proxy.page->commands[COMMAND_exec].calls++;
 	proxy_stats()->requests++;
