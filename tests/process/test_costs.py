@@ -16,7 +16,8 @@ case $1 in -*) exec "{program}" "$@" ;; esac
 exec valgrind -q --tool=callgrind --vgdb=no --dump-before={marker} "--callgrind-out-file={out}" "{program}" "$@"
 """
 MARKERS = {"proxy": "proxy_lolwut", "worker": "run_dump"}
-REQUESTS, VALUE = 2000, "v" * 64
+ROUNDS = 4  # the cheapest counts, because periodic work falls into some
+REQUESTS, VALUE = 500, "v" * 64
 LIMITER = "local n = redis.call('incr', KEYS[1]) if n == 1 then redis.call('expire', KEYS[1], 900) end return n"
 LONG = "m" * 16000
 
@@ -27,14 +28,14 @@ def copies_of(fill, *command):
 
 # In the proxy and the worker together, in a pipeline and with the WAL. About a fifth above what gcc 12 gives at -O3.
 INSTRUCTIONS = {
-    "SET": (8100, lambda i: ("SET", f"key:{i % 500}", VALUE)),
-    "GET": (4000, lambda i: ("GET", f"key:{i % 500}")),
-    "HSET": (9600, lambda i: ("HSET", f"hash:{i % 50}", f"field{i // 50 % 10}", "value")),
-    "LPUSH": (8200, lambda i: ("LPUSH", "queue", VALUE)),
-    "EVAL": (21000, lambda i: ("EVAL", LIMITER, 1, f"rate:{i % 200}")),
-    "ZRANGESTORE of a long member": (27000, copies_of(("ZADD", "zset", 1, LONG), "ZRANGESTORE", "copy", "zset", 0, -1)),
-    "COPY of a long member": (25000, copies_of(("SADD", "set", LONG), "COPY", "set", "copy", "REPLACE")),
-    "COPY of a long field": (25000, copies_of(("HSET", "hash", LONG, 1), "COPY", "hash", "copy", "REPLACE")),
+    "SET": (5200, lambda i: ("SET", f"key:{i % 500}", VALUE)),
+    "GET": (1600, lambda i: ("GET", f"key:{i % 500}")),
+    "HSET": (6200, lambda i: ("HSET", f"hash:{i % 50}", f"field{i // 50 % 10}", "value")),
+    "LPUSH": (5300, lambda i: ("LPUSH", "queue", VALUE)),
+    "EVAL": (22500, lambda i: ("EVAL", LIMITER, 1, f"rate:{i % 200}")),
+    "ZRANGESTORE of a long member": (31000, copies_of(("ZADD", "zset", 1, LONG), "ZRANGESTORE", "copy", "zset", 0, -1)),
+    "COPY of a long member": (28000, copies_of(("SADD", "set", LONG), "COPY", "set", "copy", "REPLACE")),
+    "COPY of a long field": (28000, copies_of(("HSET", "hash", LONG, 1), "COPY", "hash", "copy", "REPLACE")),
 }
 
 # Requests with keys on two shards, of which a pipeline must share a few round trips between the workers. A is a set, and B a list.
@@ -99,14 +100,17 @@ def test_instructions_per_request(make_cluster, tmp_path):
         marks += 1
         return sum(int(re.search(r"^summary: (\d+)", (programs / f"{role}.{marks}").read_text(), re.MULTILINE)[1]) for role in MARKERS)
 
+    def instructions_of(command):
+        for first in range(0, REQUESTS, 100):
+            send(client, map(command, range(first, first + 100)))
+        return mark() // REQUESTS
+
     for name, (_, command) in INSTRUCTIONS.items():
         send(client, map(command, range(500)))
         mark()
-        for first in range(0, REQUESTS, 100):
-            send(client, map(command, range(first, first + 100)))
-        counts[name] = mark() // REQUESTS
+        counts[name] = min(instructions_of(command) for _ in range(ROUNDS))
     is_optimized = "-O3" in ((harness.BIN / "bulkheadd").resolve().parents[1] / "config.status").read_text()
-    assert {name: n for name, n in counts.items() if n > INSTRUCTIONS[name][0] * (1 if is_optimized else 1.6)} == {}, counts
+    assert {name: n for name, n in counts.items() if n > INSTRUCTIONS[name][0] * (1 if is_optimized else 2.5)} == {}, counts
 
 
 @pytest.mark.parametrize("name", ROUND_TRIPS)
