@@ -163,3 +163,9 @@ def test_a_whole_transaction_is_counted_and_checked_like_a_queued_one(make_clust
         return replies, {name: (row["calls"], row["failed_calls"], row["rejected_calls"]) for name, row in stats.items()}
 
     assert results() == results(**ALONE)
+
+
+def test_a_whole_transaction_whose_table_needs_the_slab(make_cluster, fault_programs):
+    """In these programs, an argument of 64 bytes is already too long for the ring."""
+    wire = connect_one(make_cluster(shards=1, programs=fault_programs))
+    assert wire.pipeline([("MULTI",), *INCREMENTS, ("EXEC",)])[-1] == list(range(1, 11))

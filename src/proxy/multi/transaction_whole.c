@@ -54,7 +54,7 @@ bool transaction_send_whole(struct client *c, const struct keyed_call *calls, un
 				(uint32_t)(sizeof(t.head) + count * sizeof(*t.entries)) };
 	const uint32_t bytes = route_body_bytes(argc, argv);
 	route_begin(&sender, c);
-	if ((c->watch.shards & ~(1ull << shard)) != 0 ||
+	if ((c->watch.shards & ~(1ull << shard)) != 0 || argv[1].len >= REQUEST_INLINE_MAX ||
 	    budget_refusal(proxy.shards[shard].page, t.head.flags, bytes) != NULL ||
 	    !budget_allows(POOL_REQUEST, bytes) || !route_prepare(&sender, c, cmd, shard, bytes))
 		return false;
