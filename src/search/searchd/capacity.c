@@ -302,7 +302,7 @@ void capacity_publish(void)
 		deferred += ix->state.deferred;
 		headroom = MAX(headroom, headroom_for(&ix->state, evicts));
 		fit_names |= ix->state.has_fit ? index_name_bit(ix->schema) : 0;
-		expansion = MAX(expansion, ix->state.expansion);
+		expansion = MAX(expansion, writer_expansion(ix->schema));
 		scanned = ix->state.is_complete ? scanned : MIN(scanned, ix->scanned);
 	}
 	loan = evicts ? 0 : loan;

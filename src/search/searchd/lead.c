@@ -103,7 +103,11 @@ uint64_t lead_publish(uint64_t data_bytes, uint64_t index_bytes)
 	advance_base(data_bytes, passed_cut, lead_bytes);
 	if (!applies_removals)
 		base.high_bytes = data_bytes;
-	searchd.page->data_bytes_max =
-		is_starved || next.idle_ms >= HOLD_MS ? UINT64_MAX : base.low_bytes + lead_bytes;
+	if (list_empty(&searchd.indexes)) /* without a schema the expansion is unknown */
+		searchd.page->data_bytes_max = 0;
+	else if (is_starved || next.idle_ms >= HOLD_MS)
+		searchd.page->data_bytes_max = UINT64_MAX;
+	else
+		searchd.page->data_bytes_max = base.low_bytes + lead_bytes;
 	return base.high_bytes;
 }
