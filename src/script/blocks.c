@@ -53,19 +53,25 @@ static void give(struct free_block *block, size_t size)
 	kept_bytes += number * CLASS_BYTES;
 }
 
-void *blocks_resize(void *block, size_t old_size, size_t size)
+__attribute__((noinline)) static void *move(void *block, size_t old_size, size_t size)
 {
 	if (old_size > SMALL_MAX && size > SMALL_MAX)
 		return mem_realloc(block, size);
 	if (class_of(old_size) == class_of(size))
 		return block;
-	void *moved = size > 0 ? take(size) : NULL;
-	if (block == NULL)
-		return moved;
-	if (moved != NULL)
-		memcpy(moved, block, old_size < size ? old_size : size);
+	void *moved = take(size);
+	memcpy(moved, block, old_size < size ? old_size : size);
 	give(block, old_size);
 	return moved;
+}
+
+void *blocks_resize(void *block, size_t old_size, size_t size)
+{
+	if (size > 0)
+		return block == NULL ? take(size) : move(block, old_size, size);
+	if (block != NULL)
+		give(block, old_size);
+	return NULL;
 }
 
 void blocks_trim(void)

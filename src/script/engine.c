@@ -43,6 +43,15 @@ void script_follow(const struct shard *sh)
 		engine_close(&function_engine);
 }
 
+void script_run_reset(struct exec *x, struct engine *e, const char *name)
+{
+	memset(&script_run, 0, offsetof(struct script_run, error) + 1);
+	script_run.x = x;
+	script_run.engine = e;
+	script_run.name = name;
+	script_run.is_function = e == &function_engine;
+}
+
 bool script_has_only_read(void)
 {
 	return !script_run.is_dirty && !script_run.is_loading;
@@ -283,8 +292,7 @@ static void begin(struct script_run *run)
 	run->engine->cycles = 0;
 	interrupt_begin(engine_state(run->engine));
 	if (host)
-		host->script_begin(host->arg, run->x, run->is_function, run->name,
-				   strlen(run->name));
+		host->script_begin(host->arg, run->x, run->is_function, run->name, run->looked_ns);
 }
 
 static void end(struct script_run *run)
@@ -380,7 +388,6 @@ bool engine_try(lua_CFunction fn)
 
 static void push_some(lua_State *L, const struct exec *x, uint32_t from, uint32_t to)
 {
-	luaL_checkstack(L, 3, NULL);
 	lua_createtable(L, (int)(to - from), 0);
 	for (uint32_t i = from; i < to; i++) {
 		lua_pushlstring(L, (const char *)x->argv[i].ptr, x->argv[i].len);
@@ -388,10 +395,14 @@ static void push_some(lua_State *L, const struct exec *x, uint32_t from, uint32_
 	}
 }
 
-void engine_push_args(lua_State *L, const struct exec *x, uint32_t keys)
+void engine_push_keys(lua_State *L)
 {
-	push_some(L, x, 3, 3 + keys);
-	push_some(L, x, 3 + keys, x->argc);
+	push_some(L, script_run.x, 3, 3 + script_run.keys);
+}
+
+void engine_push_values(lua_State *L)
+{
+	push_some(L, script_run.x, 3 + script_run.keys, script_run.x->argc);
 }
 
 bool script_read_numkeys(struct exec *x, const char *not_int, uint32_t *ret)
@@ -420,8 +431,9 @@ static const char *memory_refusal(const struct exec *x)
 	return x->host ? x->host->refusal(x->host->arg, &y, x->sh->index, false) : NULL;
 }
 
-bool script_prepare(struct exec *x, uint32_t flags, bool is_read_only)
+bool script_prepare(struct exec *x, struct engine *e, const char *name, uint32_t flags)
 {
+	const bool is_read_only = (x->cmd->flags & CMD_READONLY) != 0;
 	bool may_write = !(flags & SCRIPT_NO_WRITES), is_plain = (flags & SCRIPT_IS_PLAIN) != 0;
 	if (!is_plain && is_read_only && may_write) {
 		exec_error(x, "ERR Can not execute a script with write flag using *_ro command.");
@@ -439,11 +451,11 @@ bool script_prepare(struct exec *x, uint32_t flags, bool is_read_only)
 		exec_error(x, refusal);
 		return false;
 	}
-	script_run = (struct script_run){ .x = x,
-					  .is_read_only = is_read_only || !may_write,
-					  .allows_oom = (flags & SCRIPT_ALLOW_OOM) != 0,
-					  .db = x->db,
-					  .resp = 2 };
+	script_run_reset(x, e, name);
+	script_run.is_read_only = is_read_only || !may_write;
+	script_run.allows_oom = (flags & SCRIPT_ALLOW_OOM) != 0;
+	script_run.db = x->db;
+	script_run.resp = 2;
 	return true;
 }
 

@@ -65,12 +65,14 @@ struct script_run {
 	int function;         /* reference of what is to be called */
 	struct tx_scope *scope;
 	enum script_doom doom;
-	char error[SCRIPT_ERROR_MAX];
+	char error[SCRIPT_ERROR_MAX]; /* last, because script_run_reset() skips it */
 };
 
 extern struct script_run script_run;
 extern struct engine script_engine, function_engine;
 
+/* Makes x the running script, with nothing else set. */
+void script_run_reset(struct exec *x, struct engine *e, const char *name);
 /* The engine's state, made if there is none. */
 lua_State *engine_state(struct engine *e);
 /* Gives the state up: everything that was compiled is forgotten. No script runs. */
@@ -131,13 +133,14 @@ void convert_reply(lua_State *L, const char *p, size_t n);
 /* Writes the value at the top of the stack as the reply of run.x. Raises errors. */
 void convert_value(lua_State *L);
 
-/* The arguments behind the number of keys as two tables, pushed: keys, others. Raises errors. */
-void engine_push_args(lua_State *L, const struct exec *x, uint32_t keys);
+/* Push a table of the script's keys, and of its other arguments. They raise errors, and need two
+ * free slots. */
+void engine_push_keys(lua_State *L);
+void engine_push_values(lua_State *L);
 /* The number of keys, argument 2; answers the error otherwise. */
 bool script_read_numkeys(struct exec *x, const char *not_int, uint32_t *ret);
-/* May the script run at all with these flags? Fills run but for engine and name; answers why not.
- */
-bool script_prepare(struct exec *x, uint32_t flags, bool is_read_only);
+/* May the script run at all with these flags? Fills script_run, or answers why not. */
+bool script_prepare(struct exec *x, struct engine *e, const char *name, uint32_t flags);
 
 /* library.c: pushes the function of the library, loading it if this state does not know it. Raises
  * errors. */

@@ -24,6 +24,7 @@ enum { PLACES = 1024, SHA_TEXT = 2 * HASH_SHA1_SIZE, ANALYSED_BYTES_MAX = 128 <<
 
 struct compiled {
 	uint8_t sha[HASH_SHA1_SIZE];
+	char name[SHA_TEXT + 1];
 	int function; /* reference in the state's registry; 0: the place is free */
 	uint32_t flags;
 	enum script_reach reach;
@@ -134,7 +135,7 @@ static const struct compiled *get_compiled(struct exec *x, const uint8_t sha[HAS
 		return c;
 	if (!read_line(x, text, len, &flags, &skip))
 		return NULL;
-	script_run = (struct script_run){ .x = x, .engine = &script_engine, .name = "" };
+	script_run_reset(x, &script_engine, "");
 	compiling.text = text + skip;
 	compiling.len = len - skip;
 	compiling.place = c;
@@ -151,6 +152,7 @@ static const struct compiled *get_compiled(struct exec *x, const uint8_t sha[HAS
 		return NULL;
 	}
 	memcpy(c->sha, sha, HASH_SHA1_SIZE);
+	num_format_hex(c->name, sha, HASH_SHA1_SIZE);
 	c->flags = flags;
 	return c;
 }
@@ -159,25 +161,23 @@ static const struct compiled *get_compiled(struct exec *x, const uint8_t sha[HAS
 
 static int push_script(lua_State *L)
 {
-	const struct script_run *run = &script_run;
-	luaL_checkstack(L, 4, NULL);
-	engine_push_args(L, run->x, run->keys);
-	script_sandbox_set_global(L, "ARGV");
-	script_sandbox_set_global(L, "KEYS");
-	lua_rawgeti(L, LUA_REGISTRYINDEX, run->function);
+	script_sandbox_push_globals(L);
+	lua_pushliteral(L, "KEYS");
+	engine_push_keys(L);
+	lua_rawset(L, -3);
+	lua_pushliteral(L, "ARGV");
+	engine_push_values(L);
+	lua_rawset(L, -3);
+	lua_pop(L, 1);
+	lua_rawgeti(L, LUA_REGISTRYINDEX, script_run.function);
 	return 0;
 }
 
 /* Does nothing if c is NULL: the text was not found or did not compile. */
 static void run(struct exec *x, const struct compiled *c, uint32_t keys)
 {
-	char name[SHA_TEXT + 1];
-	bool is_read_only = (x->cmd->flags & CMD_READONLY) != 0;
-	if (!c || !script_prepare(x, c->flags, is_read_only))
+	if (!c || !script_prepare(x, &script_engine, c->name, c->flags))
 		return;
-	num_format_hex(name, c->sha, HASH_SHA1_SIZE);
-	script_run.engine = &script_engine;
-	script_run.name = name;
 	script_run.keys = keys;
 	script_run.function = c->function;
 	x->reach = (uint8_t)c->reach;

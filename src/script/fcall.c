@@ -1,6 +1,6 @@
 /* FCALL and FCALL_RO. */
-#include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "bulkhead/store/scripts.h"
 #include "engine.h"
@@ -41,7 +41,8 @@ static int push_function(lua_State *L)
 {
 	const struct exec *x = script_run.x;
 	library_push_function(L, library_called, x->argv[1].ptr, x->argv[1].len);
-	engine_push_args(L, x, script_run.keys);
+	engine_push_keys(L);
+	engine_push_values(L);
 	return 2;
 }
 
@@ -50,7 +51,6 @@ void script_run_fcall(struct exec *x)
 	const struct arg *a = &x->argv[1];
 	char name[NAME_SHOWN_MAX];
 	uint32_t keys, flags;
-	bool is_read_only = (x->cmd->flags & CMD_READONLY) != 0;
 	library_called = find(x->sh, a, &flags);
 	if (!library_called && script_find_again(x))
 		library_called = find(x->sh, a, &flags);
@@ -60,13 +60,10 @@ void script_run_fcall(struct exec *x)
 		exec_error(x, "ERR Function not found");
 		return;
 	}
+	*(char *)mempcpy(name, a->ptr, MIN(a->len, sizeof(name) - 1)) = '\0';
 	if (!script_read_numkeys(x, "ERR Bad number of keys provided", &keys) ||
-	    !script_prepare(x, flags, is_read_only))
+	    !script_prepare(x, &function_engine, name, flags))
 		return;
-	snprintf(name, sizeof(name), "%.*s", (int)a->len, (const char *)a->ptr);
-	script_run.engine = &function_engine;
-	script_run.name = name;
-	script_run.is_function = true;
 	script_run.keys = keys;
 	engine_run(push_function);
 }

@@ -7,6 +7,8 @@
  * Garbage is collected between requests. It is collected right after the script if the next request
  * might need the memory.
  */
+#include <sys/param.h>
+
 #include "bulkhead/base/pools.h"
 #include "bulkhead/script/sandbox.h"
 #include "bulkhead/script/script.h"
@@ -40,9 +42,10 @@ static uint64_t garbage_bytes(const struct engine *e)
 	return e->bytes > e->live_bytes ? e->bytes - e->live_bytes : 0;
 }
 
+static uint64_t refused; /* Lua's second attempt asks for the same again */
+
 static bool may_grow(struct engine *e, uint64_t more)
 {
-	static uint64_t refused; /* Lua's second attempt asks for the same again */
 	struct script_run *run = &script_run;
 	if (more > bytes_max || e->bytes > bytes_max - more)
 		return false;
@@ -59,14 +62,26 @@ static bool may_grow(struct engine *e, uint64_t more)
 	return is_allowed;
 }
 
+static void *resize(struct engine *e, void *block, size_t old_size, size_t size)
+{
+	e->bytes = e->bytes - old_size + size;
+	return blocks_resize(block, old_size, size);
+}
+
+__attribute__((noinline)) static void *grow(struct engine *e, void *block, size_t old_size,
+					    size_t size)
+{
+	return may_grow(e, size - old_size) ? resize(e, block, old_size, size) : NULL;
+}
+
 void *heap_allocate(void *arg, void *block, size_t old_size, size_t size)
 {
 	struct engine *e = arg;
-	size_t old = block ? old_size : 0; /* without a block it is a type */
-	if (size > old && !may_grow(e, size - old))
-		return NULL;
-	e->bytes = e->bytes - old + size;
-	return blocks_resize(block, old, size);
+	const size_t old = block ? old_size : 0; /* without a block it is a type */
+	const uint64_t limit = MIN(bytes_max, e->allowed_bytes + SMALL_BYTES);
+	if (size > old && (size > limit || e->bytes > limit - size || size - old == refused))
+		return grow(e, block, old, size);
+	return resize(e, block, old, size);
 }
 
 static int clear_arguments(lua_State *L)

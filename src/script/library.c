@@ -485,9 +485,7 @@ static bool learn(struct exec *x, const struct arg *code, uint32_t skip)
 	loading.code = code->ptr + skip;
 	loading.len = code->len - skip;
 	loading.stored = NULL;
-	script_run = (struct script_run){
-		.x = x, .engine = &function_engine, .name = "load", .is_function = true
-	};
+	script_run_reset(x, &function_engine, "load");
 	(void)engine_state(&function_engine);
 	bool is_done = engine_try(run_new_body);
 	script_run.x = NULL;

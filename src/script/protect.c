@@ -130,11 +130,16 @@ void script_sandbox_protect(lua_State *L)
 	lua_settop(L, top);
 }
 
+void script_sandbox_push_globals(lua_State *L)
+{
+	int kind = lua_rawgetp(L, LUA_REGISTRYINDEX, &real_globals);
+	BH_ASSERT(kind == LUA_TTABLE);
+}
+
 void script_sandbox_set_global(lua_State *L, const char *name)
 {
 	luaL_checkstack(L, 2, "setting a global");
-	int kind = lua_rawgetp(L, LUA_REGISTRYINDEX, &real_globals);
-	BH_ASSERT(kind == LUA_TTABLE);
+	script_sandbox_push_globals(L);
 	lua_pushstring(L, name);
 	lua_rotate(L, -3, -1);
 	lua_rawset(L, -3);

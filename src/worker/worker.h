@@ -225,8 +225,7 @@ struct worker {
 		uint64_t looked_ns;
 		uint64_t shards; /* that wait for it */
 		const struct exec *x;
-		char name[SCRIPT_NAME_MAX];
-		uint32_t name_len;
+		const char *name;
 		bool is_function, is_slow;
 		bool is_watched; /* by MONITOR clients */
 	} script;

@@ -103,9 +103,9 @@ struct exec_host {
 	void (*denied)(void *arg, const struct exec *x, enum acl_verdict verdict, uint32_t index);
 	/* A command of EXEC or of a script has answered this error, which nobody may be told. */
 	void (*failed)(void *arg, const char *text, size_t len);
-	/* A script begins; its name ends up in what BUSY and FUNCTION STATS tell. */
+	/* A script begins; its name, which outlives it, is shown by BUSY and FUNCTION STATS. */
 	void (*script_begin)(void *arg, const struct exec *x, bool is_function, const char *name,
-			     size_t len);
+			     uint64_t now_ns);
 	/* Shows that it is alive, and tells everybody once it is slow. True: it shall be killed. */
 	bool (*script_look)(void *arg);
 	/* Returns NULL, or the error for which its writes must be undone. */

@@ -47,6 +47,8 @@ void script_sandbox_protect_table(lua_State *L);
  * state, for KEYS and ARGV. nil removes the global.
  */
 void script_sandbox_set_global(lua_State *L, const char *name);
+/* Pushes the table behind the protected globals, which no script may get hold of. */
+void script_sandbox_push_globals(lua_State *L);
 
 /*
  * Compiles the `len` bytes of source at `text` and pushes the function, whose environment is the

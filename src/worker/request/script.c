@@ -87,17 +87,17 @@ static const char *write_refusal(void *arg, const struct exec *x)
 		       : NULL;
 }
 
-static void begin(void *arg, const struct exec *x, bool is_function, const char *name, size_t len)
+static void begin(void *arg, const struct exec *x, bool is_function, const char *name,
+		  uint64_t now_ns)
 {
 	struct worker *w = arg;
-	w->script.begin_ns = w->script.looked_ns = clock_mono_ns();
+	w->script.begin_ns = w->script.looked_ns = now_ns;
 	w->script.shards = 1ull << w->index | (x->home ? x->home->shards : 0);
 	w->script.x = x;
 	w->script.is_function = is_function;
 	w->script.is_slow = false;
 	w->script.is_watched = calls_are_watched(w);
-	w->script.name_len = len < SCRIPT_NAME_MAX ? (uint32_t)len : SCRIPT_NAME_MAX;
-	memcpy(w->script.name, name, w->script.name_len);
+	w->script.name = name;
 }
 
 /* The command as far as there is room. */
@@ -121,8 +121,8 @@ static void tell(struct worker *w)
 	atomic_fetch_add_explicit(&s->number, 1, memory_order_relaxed);
 	atomic_store_explicit(&s->begin_ms, w->script.begin_ns / 1000000, memory_order_relaxed);
 	s->is_function = w->script.is_function;
-	s->name_len = w->script.name_len;
-	memcpy(s->name, w->script.name, w->script.name_len);
+	s->name_len = (uint32_t)strnlen(w->script.name, SCRIPT_NAME_MAX);
+	memcpy(s->name, w->script.name, s->name_len);
 	write_line(s, w->script.x);
 	atomic_store_explicit(&s->shards, w->script.shards, memory_order_release);
 	w->script.is_slow = true;
