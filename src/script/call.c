@@ -11,6 +11,7 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/num.h"
 #include "bulkhead/base/scratch.h"
+#include "bulkhead/base/spill.h"
 #include "bulkhead/command/debug_protocol.h"
 #include "bulkhead/command/queries.h"
 #include "bulkhead/command/coordinator.h"
@@ -400,6 +401,20 @@ static void note_tail_call(lua_State *L, const struct exec *y)
 				  L == script_run.engine->L && script_is_tail_call(L);
 }
 
+/* A string that the script only returns becomes its reply without being copied. */
+static bool returns_string(lua_State *L)
+{
+	struct script_run *run = &script_run;
+	const struct buf reply = call.reply;
+	if (reply.data[0] != '$' || reply.data[1] == '-' || spill_has(reply.data) ||
+	    run->x->reply->len != 0 || L != run->engine->L || !script_is_tail_call(L))
+		return false;
+	call.reply = *run->x->reply;
+	*run->x->reply = reply;
+	run->has_reply = true;
+	return true;
+}
+
 static int run_call(lua_State *L, bool is_raised)
 {
 	struct script_run *run = &script_run;
@@ -444,7 +459,7 @@ static int run_call(lua_State *L, bool is_raised)
 		run->has_reply = true;
 		return 0;
 	}
-	if (y.is_reply_unused && call.reply.data[0] != '-')
+	if (y.is_reply_unused ? call.reply.data[0] != '-' : returns_string(L))
 		return 0;
 	lua_settop(L, 0);
 	convert_reply(L, call.reply.data, call.reply.len);

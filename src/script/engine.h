@@ -55,7 +55,7 @@ struct script_run {
 	bool allows_oom;
 	bool is_dirty;     /* it has written, so maxmemory stops it no more */
 	bool lacks_memory; /* node-memory had no room for Lua's heap */
-	bool has_reply;    /* a reference to that of its tail call */
+	bool has_reply;    /* that of its tail call, or a reference to it */
 	unsigned db;
 	int resp;             /* of what redis.call() answers */
 	uint64_t looked_ns;   /* when it last looked whether it shall end */

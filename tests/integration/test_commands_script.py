@@ -44,6 +44,16 @@ def test_keys_of_all_shards(server):
     assert wire("EVALSHA", sha(move), 4, B, A, C, D) == [b"2", [b"2"], b"3"]
 
 
+@pytest.mark.parametrize("size", [0, 5, 300000])
+def test_a_string_that_is_only_returned(server, size):
+    """Only the script's own tail call gives its reply. That of a function or coroutine inside it does not."""
+    wire, value, get = server.wire(), b"v" * size, "return redis.call('GET', KEYS[1])"
+    assert wire("EVAL", f"redis.call('SET', KEYS[1], ARGV[1]) {get}", 1, A, value) == value
+    for caller in ("f()", "select(2, pcall(f))", "coroutine.wrap(f)()"):
+        assert wire("EVAL", f"local function f() {get} end return {caller} .. '!'", 1, A) == value + b"!"
+    assert wire.pipeline([("MULTI",), ("EVAL", get, 1, A), ("EVAL", get, 1, B), ("EVAL", get, 1, A), ("EXEC",)])[-1] == [value, None, value]
+
+
 @pytest.mark.parametrize("declared", [(), (A,), (D,), (A, B)])
 def test_keys_that_are_not_declared(server, declared):
     """As with one shard; nothing of the attempt that came to another shard's key is left."""

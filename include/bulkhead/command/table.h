@@ -107,6 +107,8 @@ enum command_trait {
 	TRAIT_RUNS_IN_STEPS = 1u << 18,
 	TRAIT_DEFINES = 1u << 19, /* may change an index or alias; its reply waits for peers */
 	TRAIT_SHORT = 1u << 20,   /* takes about as little time as one with CMD_FAST */
+	/* Its last argument, if long, is a value that is never parsed. CMD_COPIES_ARGS skips it. */
+	TRAIT_ENDS_IN_VALUE = 1u << 21,
 	TRAIT_AUDITED = 1u << 23, /* the audit log records each call */
 	/* Proxy commands that run before the key commands that follow them in MULTI (ADR 166). */
 	TRAIT_SHOWS_EFFECTS = 1u << 28, /* it changes nothing, and would show what they do */

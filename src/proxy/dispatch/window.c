@@ -11,7 +11,7 @@ enum kind { KIND_UNKNOWN, KIND_OTHER, KIND_KEYS, KIND_CHANNEL, KIND_MULTI, KIND_
 static enum kind find_kind(const struct command *cmd)
 {
 	const uint32_t harmless = TRAIT_REMOTE_READ | TRAIT_READS_DATA | TRAIT_TAKES_NOTHING |
-				  TRAIT_SERVES_MOVE | TRAIT_SHORT;
+				  TRAIT_SERVES_MOVE | TRAIT_SHORT | TRAIT_ENDS_IN_VALUE;
 	if (cmd->id == COMMAND_multi || cmd->id == COMMAND_exec)
 		return cmd->id == COMMAND_multi ? KIND_MULTI : KIND_EXEC;
 	if ((cmd->traits & ~harmless) != 0 || cmd->parent >= 0 ||

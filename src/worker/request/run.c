@@ -31,7 +31,7 @@ enum kind { KIND_UNKNOWN, KIND_ALONE, KIND_SHORT, KIND_TIMED };
 static enum kind find_kind(const struct command *cmd)
 {
 	const uint32_t harmless = TRAIT_REMOTE_READ | TRAIT_READS_DATA | TRAIT_TAKES_NOTHING |
-				  TRAIT_SERVES_MOVE | TRAIT_SHORT;
+				  TRAIT_SERVES_MOVE | TRAIT_SHORT | TRAIT_ENDS_IN_VALUE;
 	if (cmd->id == COMMAND_shard_watch || cmd->id == COMMAND_shard_unwatch)
 		return KIND_SHORT;
 	if ((cmd->where != RUN_ONE && cmd->where != RUN_SPLIT && cmd->where != RUN_HOME &&

@@ -48,6 +48,9 @@
  * outage it has had its error already. */
 #define ERR_WITHDRAWN "BUSY Redis is busy running a script."
 
+/* No number, option or stream ID is this long, so a handler has no reason to look inside. */
+enum { VALUE_BYTES_MIN = 8192 };
+
 static void copy_range(struct buf *copies, struct arg *argv, uint32_t count)
 {
 	for (uint32_t i = 0; i < count; i++) {
@@ -57,23 +60,33 @@ static void copy_range(struct buf *copies, struct arg *argv, uint32_t count)
 	}
 }
 
+/* Returns how many of the command's first arguments need a copy. */
+static uint32_t count_to_copy(const struct command *cmd, uint32_t argc, const struct arg *argv)
+{
+	if (!(cmd->flags & CMD_COPIES_ARGS))
+		return 0;
+	return argc -
+	       ((cmd->traits & TRAIT_ENDS_IN_VALUE) && argv[argc - 1].len >= VALUE_BYTES_MIN);
+}
+
 /* Makes x's arguments, `argv`, private copies. Inside EXEC, each command's own flag decides. */
 static void copy_args(struct worker *w, const struct exec *x, struct arg *argv)
 {
 	struct transaction_head head;
+	const uint32_t count = count_to_copy(x->cmd, x->argc, argv);
 	uint64_t bytes = 0;
-	for (uint32_t i = 0; i < x->argc; i++)
+	for (uint32_t i = 0; i < count; i++)
 		bytes += argv[i].len;
 	buf_clear(&w->copies);
 	buf_reserve(&w->copies, bytes + 1); /* never NULL, and it does not move from here on */
 	const bool is_exec = x->cmd->id == COMMAND_shard_exec && x->argc >= TRANSACTION_ARGS;
-	copy_range(&w->copies, argv, is_exec ? TRANSACTION_ARGS : x->argc);
+	copy_range(&w->copies, argv, is_exec ? TRANSACTION_ARGS : count);
 	if (!is_exec || !transaction_read_head(x, &head) || !transaction_is_valid(x))
 		return; /* an invalid EXEC is rejected by its handler */
 	for (uint32_t i = 0, at = TRANSACTION_ARGS; i < head.count; i++) {
 		const struct transaction_entry e = transaction_entry_at(x, i);
-		if (command_table[e.command].flags & CMD_COPIES_ARGS)
-			copy_range(&w->copies, argv + at, e.argc);
+		copy_range(&w->copies, argv + at,
+			   count_to_copy(&command_table[e.command], e.argc, argv + at));
 		at += e.argc;
 	}
 }
