@@ -477,8 +477,9 @@ struct proxy {
 	uint64_t mono_ns;
 	struct control_quarantine quarantine[QUARANTINE_MAX];
 	unsigned quarantine_count;
-	bool may_redirect; /* a member of a cluster, in cluster mode */
-	bool has_primary;  /* the cluster has `writers = primary` */
+	bool may_redirect;  /* a member of a cluster, in cluster mode */
+	bool has_primary;   /* the cluster has `writers = primary` */
+	bool has_successor; /* it is expected to take over from this primary if the WAL fails */
 	bool is_going, is_stopping, is_orphan;
 	uint64_t turns;      /* of the loop */
 	uint64_t turn_bytes; /* see proxy_worked() */

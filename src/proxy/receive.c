@@ -23,6 +23,7 @@
 #include "redirect/strong.h"
 #include "reply/loan.h"
 #include "reply/merge.h"
+#include "reply/outage.h"
 #include "reply/pending.h"
 #include "reply/unsaved.h"
 #include "routing/absent.h"
@@ -78,6 +79,11 @@ static void take_part(struct pending *p, unsigned shard, const void *bytes, size
 		end_part(p, shard, false);
 		return;
 	}
+	/* This reply goes straight to the output. A later one is looked at in its turn. */
+	if (is_error && n > 1 && p->client && p->client->first == p && p->parts_total == 1 &&
+	    p->state == PENDING_OPEN && !p->is_silent && !p->on_done)
+		outage_note_error(p->client, &command_table[p->command], (const char *)bytes + 1,
+				  n - 1);
 	if (pending_pass_through(p, bytes, n))
 		return;
 	buf_append(pending_part_begin(p, shard), bytes, n);

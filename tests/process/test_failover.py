@@ -1,9 +1,11 @@
 """`writers = primary` with real nodes. tests/sim/test_primary.c covers the protocol and its deadlines."""
+import contextlib
 import json
 import os
 import re
 import resource
 import signal
+import socket
 import time
 import urllib.request
 
@@ -311,6 +313,21 @@ def test_a_primary_whose_disk_fails_is_replaced(make_mesh):
     await_event("without a fit successor, writes are refused", lambda: call(new, "SET", "k", 2).startswith("MISCONF"))
     for node in mesh:
         resource.prlimit(node.pid("worker"), resource.RLIMIT_FSIZE, (resource.RLIM_INFINITY,) * 2)
+
+
+def test_a_write_that_meets_the_failure_of_the_disk_gets_no_error(make_mesh):
+    """Celery exits at MISCONF. The pipeline makes the WAL fail while its later writes are in flight."""
+    old, replies = primary_of(make_mesh([1, 1], writers="primary")), b""
+    old.expect_errors(".*")
+    with socket.create_connection(("127.0.0.1", old.port), timeout=60) as client:
+        resource.prlimit(old.pid("worker"), resource.RLIMIT_FSIZE, (1, resource.RLIM_INFINITY))
+        with contextlib.suppress(ConnectionError):
+            client.sendall(harness.resp("SET", "k", "x" * 1000) * 5000)
+        with contextlib.suppress(ConnectionError):
+            while more := client.recv(65536):
+                replies += more
+    resource.prlimit(old.pid("worker"), resource.RLIMIT_FSIZE, (resource.RLIM_INFINITY,) * 2)
+    assert b"MISCONF" not in replies
 
 
 @pytest.mark.parametrize("options", [{"cluster_enabled": "yes", "writers": "primary"}, {"replication_factor": 2}], ids=["full", "factor"])

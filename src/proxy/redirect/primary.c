@@ -156,6 +156,17 @@ static void review_losses(void)
 		disconnect_clients(found_ms);
 }
 
+static bool has_successor(const struct topology *t)
+{
+	for (unsigned node = 1; node < t->routes.node_count; node++) {
+		const struct partset shared =
+			partset_common(t->primaries, &t->routes.node[node].serves);
+		if (t->routes.has_primary && !partset_is_empty(&shared))
+			return true;
+	}
+	return false;
+}
+
 /* A primary whose WAL fails is about to hand over. Few clients repeat a command that got MISCONF,
  * so its writes wait for that. Gossip would notice too late for the very next command. */
 static bool awaits_successor(const struct topology *t)
@@ -165,15 +176,8 @@ static bool awaits_successor(const struct topology *t)
 		shard++;
 	if (shard == proxy.shard_count)
 		state.wal_good_ms = proxy.mono_ms;
-	if (shard == proxy.shard_count || proxy.mono_ms - state.wal_good_ms >= patience_ms())
-		return false;
-	for (unsigned node = 1; node < t->routes.node_count; node++) {
-		const struct partset shared =
-			partset_common(t->primaries, &t->routes.node[node].serves);
-		if (t->routes.has_primary && !partset_is_empty(&shared))
-			return true;
-	}
-	return false;
+	proxy.has_successor = proxy.mono_ms - state.wal_good_ms < patience_ms() && has_successor(t);
+	return shard < proxy.shard_count && proxy.has_successor;
 }
 
 /* A reshard stops gossip and holds all commands. Peers wait for it, and so do the clients. */

@@ -10,7 +10,7 @@
 
 enum { LOG_PERIOD_MS = 10000 };
 
-enum outage { OUTAGE_OF_MAJORITY, OUTAGE_OF_SHARD };
+enum outage { OUTAGE_OF_MAJORITY, OUTAGE_OF_SHARD, OUTAGE_OF_WAL };
 
 /* A held shard and a command that crashes its worker are missing: reconnecting does not help. */
 static const struct {
@@ -22,6 +22,8 @@ static const struct {
 	{ "UNCERTAIN no majority has confirmed the command", OUTAGE_OF_MAJORITY },
 	{ "TRYAGAIN shard unavailable", OUTAGE_OF_SHARD },
 	{ "WORKERLOST shard unavailable", OUTAGE_OF_SHARD },
+	{ "MISCONF Errors writing to the AOF file", OUTAGE_OF_WAL },
+	{ ABORTED "MISCONF Errors writing to the AOF file", OUTAGE_OF_WAL },
 };
 
 bool outage_clients_rediscover(void)
@@ -37,6 +39,23 @@ static bool ends_at_shard_outage(const struct client *c, const struct command *c
 {
 	return cmd && (cmd->flags & CMD_BLOCKING) && !c->first &&
 	       !cluster_mode(&proxy.settings).has_cluster_protocol;
+}
+
+/* Writes wait while a primary with a failed WAL hands over, which then ends all connections.
+ * A write that was admitted just before the failure ends its own now. */
+static bool ends_at_wal_outage(const struct client *c, const struct command *cmd)
+{
+	cmd = cmd ? cmd : c->last_command;
+	return cmd && cmd->id != COMMAND_ping && proxy.has_primary && proxy.has_successor &&
+	       !cluster_mode(&proxy.settings).has_cluster_protocol;
+}
+
+static bool ends_at(enum outage outage, const struct client *c, const struct command *cmd)
+{
+	if (outage == OUTAGE_OF_MAJORITY)
+		return outage_clients_rediscover();
+	return outage == OUTAGE_OF_SHARD ? ends_at_shard_outage(c, cmd)
+					 : ends_at_wal_outage(c, cmd);
 }
 
 static void mute(struct client *c, const char *error)
@@ -57,8 +76,7 @@ void outage_note_error(struct client *c, const struct command *cmd, const char *
 		const size_t n = strlen(errors[i].prefix);
 		if (len < n || memcmp(text, errors[i].prefix, n) != 0)
 			continue;
-		if (errors[i].outage == OUTAGE_OF_MAJORITY ? outage_clients_rediscover()
-							   : ends_at_shard_outage(c, cmd))
+		if (ends_at(errors[i].outage, c, cmd))
 			mute(c, errors[i].prefix);
 	}
 }
