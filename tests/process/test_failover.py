@@ -315,18 +315,51 @@ def test_a_primary_whose_disk_fails_is_replaced(make_mesh):
         resource.prlimit(node.pid("worker"), resource.RLIMIT_FSIZE, (resource.RLIM_INFINITY,) * 2)
 
 
-def test_a_write_that_meets_the_failure_of_the_disk_gets_no_error(make_mesh):
+@pytest.mark.parametrize("age_s", [0, 3])
+@pytest.mark.parametrize("shards", [[1, 1], [2, 2, 2]], ids=["two", "three"])
+def test_a_primary_that_syncs_every_write_is_replaced_when_its_disk_fails(make_mesh, shards, age_s):
+    """It reports writes that it can never send. In a new cluster, the mark of its term is among them."""
+    mesh = make_mesh(shards, writers="primary", appendfsync="always")
+    old = primary_of(mesh)
+    time.sleep(age_s)
+    others = [node for node in mesh if node is not old]
+    assert call(old, "SET", "confirmed", 1) == "OK"
+    old.expect_errors(".*")
+    workers = [old.pid("worker", i) for i in range(shards[0])]
+    try:
+        for pid in workers:
+            resource.prlimit(pid, resource.RLIMIT_FSIZE, (1, resource.RLIM_INFINITY))
+        with socket.create_connection(("127.0.0.1", old.port)) as waiting:
+            waiting.sendall(harness.resp("SET", "k", "x"))
+            new = await_event("another node takes writes", lambda: next((n for n in others if try_call(n, "SET", "after", 1) == "OK"), None), every=0.05)
+        assert call(new, "GET", "confirmed") == "1"
+    finally:
+        for pid in workers:
+            resource.prlimit(pid, resource.RLIMIT_FSIZE, (resource.RLIM_INFINITY,) * 2)
+
+
+@pytest.mark.parametrize("write", [
+    [("SET", "k", "x" * 1000)],
+    [("MSET", *(word for key in "abcd" for word in (key, "x" * 250)))],
+    [("MULTI",), ("SET", "k", "x" * 1000), ("EXEC",)],
+    [("MULTI",), *(("SET", key, "x" * 250) for key in "abcd"), ("EXEC",)],
+    [("EVAL", "return redis.call('SET', KEYS[1], ARGV[1])", 1, "k", "x" * 1000)],
+], ids=["set", "mset", "transaction", "spread_transaction", "script"])
+def test_a_write_that_meets_the_failure_of_the_disk_gets_no_error(make_mesh, write):
     """Celery exits at MISCONF. The pipeline makes the WAL fail while its later writes are in flight."""
-    old, replies = primary_of(make_mesh([1, 1], writers="primary")), b""
+    old, replies = primary_of(make_mesh([2, 1], writers="primary")), b""
+    workers = [pid for (role, _), pid in old.pids().items() if role == "worker"]
     old.expect_errors(".*")
     with socket.create_connection(("127.0.0.1", old.port), timeout=60) as client:
-        resource.prlimit(old.pid("worker"), resource.RLIMIT_FSIZE, (1, resource.RLIM_INFINITY))
+        for pid in workers:
+            resource.prlimit(pid, resource.RLIMIT_FSIZE, (1, resource.RLIM_INFINITY))
         with contextlib.suppress(ConnectionError):
-            client.sendall(harness.resp("SET", "k", "x" * 1000) * 5000)
+            client.sendall(b"".join(harness.resp(*words) for words in write) * 5000)
         with contextlib.suppress(ConnectionError):
             while more := client.recv(65536):
                 replies += more
-    resource.prlimit(old.pid("worker"), resource.RLIMIT_FSIZE, (resource.RLIM_INFINITY,) * 2)
+    for pid in workers:
+        resource.prlimit(pid, resource.RLIMIT_FSIZE, (resource.RLIM_INFINITY,) * 2)
     assert b"MISCONF" not in replies
 
 

@@ -81,11 +81,13 @@ static bool has_writes_of(const struct mesh_partition *part, const struct link_r
 	return report->has_arrived && stored_includes(&part->applied, &report->latest[p]);
 }
 
-/* Returns true if all that `ours` lacks of `theirs` was written by that node. */
+/* Returns true if all that `ours` lacks of `theirs` was written by that node, or is the mark with
+ * which a primary begins its term. */
 static bool lacks_only(const struct vector *ours, const struct vector *theirs, unsigned node_id)
 {
 	for (const struct span *s = theirs->span; s < theirs->span + theirs->count; s++) {
-		if (span_node(s) != node_id && !vector_covers_span(ours, s))
+		if (span_node(s) != node_id && !term_is_plain(span_term(s)) &&
+		    !vector_covers_span(ours, s))
 			return false;
 	}
 	return true;
@@ -113,7 +115,7 @@ static bool may_pass_over(const struct mesh *m, const struct peer_link *l, unsig
 	if (partset_has(&l->primary.deferred, p))
 		return true;
 	/* A failed disk holds them back, and no client has had a reply to them. */
-	if (report_shard(l, p)->is_unsynced &&
+	if (report_shard(l, p)->is_unsynced && !terms_has_diverged(m, l, p) &&
 	    lacks_only(stored_get(&m->partition[p].applied), stored_get(&l->report.latest[p]),
 		       l->peer->node_id))
 		return true;
