@@ -12,6 +12,7 @@ src_command_libcommand_a_SOURCES = \
 	src/command/acl/acl_user.c \
 	src/command/acl/acl_within.c \
 	src/command/acl/permission.c \
+	src/command/exec/copies.c \
 	src/command/exec/delegation.c \
 	src/command/exec/exec.c \
 	src/command/exec/handlers.c \

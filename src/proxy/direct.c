@@ -25,6 +25,7 @@
 #include "budget.h"
 #include "direct.h"
 #include "direct/answer.h"
+#include "multi/transaction.h"
 #include "proxy.h"
 #include "pubsub/audience.h"
 #include "pubsub/message_order.h"
@@ -57,7 +58,7 @@ struct read {
 	const struct read_lookup *keys;
 	unsigned count;
 	uint64_t shards;
-	const struct keyed_call *call; /* whose reply is being built */
+	bool is_transaction; /* all calls are answered, at one time, or none is */
 	uint64_t seq[KEYED_KEYS_MAX];
 	struct read_entry entries[KEYED_KEYS_MAX];
 	const struct read_entry *found[KEYED_KEYS_MAX]; /* NULL: absent */
@@ -232,8 +233,7 @@ static bool may_copy(const struct answer *a, uint64_t left)
 		long_replies.bytes = 0;
 	}
 	uint64_t bytes = a->out->len + left;
-	if (long_replies.bytes + bytes > TURN_LONG_BYTES ||
-	    !is_snapshot_valid(&reading, reading.call))
+	if (long_replies.bytes + bytes > TURN_LONG_BYTES || !is_snapshot_valid(&reading, a->call))
 		return false;
 	/* Where memory is short, the worker decides who gets it. */
 	return bytes <= a->out->cap ||
@@ -259,19 +259,20 @@ static unsigned build_replies(struct read *r, const struct client *c,
 	const struct cluster_mode mode = cluster_mode(&proxy.settings);
 	r->keys = calls->keys;
 	r->count = (unsigned)(calls[n - 1].keys - r->keys) + calls[n - 1].key_count;
-	const bool has_several_keys = r->count > n;
+	const bool has_several_keys = r->count > (r->is_transaction ? 1 : n);
 	begin_snapshot(r, mode.holds_replies && !mode.replies_need_majority);
 	/* At an earlier time, a key could look alive whose deadline has removed another. */
 	if (has_several_keys)
 		proxy.now_ms = clock_real_ms();
 	const unsigned found = find_entries(r, c->db);
+	const size_t empty_len = a->out->len;
 	unsigned done = 0;
 	*ret = ENDS_FULL;
 	/* TTL reads the clock, by which the keys after it may have expired. */
 	const uint64_t found_ms = proxy.now_ms;
 	for (unsigned key = 0; done < n && a->out->len < TOGETHER_BYTES && proxy.now_ms == found_ms;
 	     done++) {
-		const struct keyed_call *call = r->call = &calls[done];
+		const struct keyed_call *call = a->call = &calls[done];
 		const size_t before = a->out->len;
 		a->argc = call->argc;
 		a->argv = call->argv;
@@ -286,7 +287,12 @@ static unsigned build_replies(struct read *r, const struct client *c,
 		a->out->len = before;
 		break;
 	}
-	return done;
+	if (!r->is_transaction || (done == n && proxy.now_ms == found_ms))
+		return done;
+	*ret = proxy.now_ms != found_ms ? ENDS_TORN : *ret;
+	long_replies.bytes += a->out->len > ANSWER_SHORT_BYTES ? a->out->len : 0;
+	a->out->len = empty_len;
+	return 0;
 }
 
 static void count_reads(const struct client *c, const struct read *r,
@@ -321,7 +327,8 @@ bool direct_may_read(const struct client *c)
 	       !(c->flags & (CLIENT_MONITOR | CLIENT_TRACKS));
 }
 
-FAULT_FUNCTION unsigned direct_read(struct client *c, const struct keyed_call *calls, unsigned n)
+static unsigned read_calls(struct client *c, const struct keyed_call *calls, unsigned n,
+			   bool is_transaction)
 {
 	struct read *r = &reading;
 	struct answer a = { .resp = c->resp, .out = &proxy.scratch, .may_copy = may_copy };
@@ -330,6 +337,11 @@ FAULT_FUNCTION unsigned direct_read(struct client *c, const struct keyed_call *c
 	enum ending ending = ENDS_TORN;
 	unsigned done = 0;
 	buf_clear(a.out);
+	r->is_transaction = is_transaction;
+	if (is_transaction) {
+		transaction_write_queued(a.out, n);
+		resp_write_array_head(a.out, n);
+	}
 	for (unsigned try = 0; try < READ_TRIES && done == 0 && ending == ENDS_TORN; try++)
 		done = build_replies(r, c, calls, n, &a, &ending);
 	if (!torn_is_unchanged() ||
@@ -350,12 +362,22 @@ FAULT_FUNCTION unsigned direct_read(struct client *c, const struct keyed_call *c
 	return done;
 }
 
+FAULT_FUNCTION unsigned direct_read(struct client *c, const struct keyed_call *calls, unsigned n)
+{
+	return read_calls(c, calls, n, false);
+}
+
+FAULT_FUNCTION bool direct_read_transaction(struct client *c, const struct keyed_call *calls,
+					    unsigned n)
+{
+	return read_calls(c, calls, n, true) == n;
+}
+
 static bool read_alone(struct client *c, const struct command *cmd, uint32_t argc,
 		       const struct arg *argv)
 {
 	static struct read_lookup keys[KEYED_KEYS_MAX];
-	const struct keyed_call call = { cmd,  argv, argc, cmd->last_key == 1 ? 1 : argc - 1,
-					 keys, false };
+	struct key_ref refs[KEYED_KEYS_MAX];
 	if (!direct_may_read(c) || argc - 1 > KEYED_KEYS_MAX)
 		return false;
 	/* A read of a longer key could not be reported to the worker. */
@@ -363,8 +385,12 @@ static bool read_alone(struct client *c, const struct command *cmd, uint32_t arg
 		if (argv[i].len >= REQUEST_INLINE_MAX)
 			return false;
 	}
-	for (uint32_t i = 0; i < call.key_count; i++)
-		route_locate(&keys[i], &argv[i + 1]);
+	const int count = command_keys(cmd, argc, argv, refs, KEYED_KEYS_MAX);
+	if (count <= 0)
+		return false;
+	for (int i = 0; i < count; i++)
+		route_locate(&keys[i], &argv[refs[i].index]);
+	const struct keyed_call call = { cmd, argv, argc, (uint32_t)count, keys, false };
 	if (direct_read(c, &call, 1) == 1)
 		return true;
 	proxy_stats()->direct_read_misses++;

@@ -33,6 +33,7 @@ src_store_libstore_a_SOURCES = \
 	src/store/keyspace/prefetch.c \
 	src/store/keyspace/reader.c \
 	src/store/keyspace/reader_collection.c \
+	src/store/keyspace/reader_copy.c \
 	src/store/keyspace/reader_pack.c \
 	src/store/keyspace/reader_scripts.c \
 	src/store/keyspace/value.c \

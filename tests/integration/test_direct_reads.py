@@ -5,6 +5,7 @@ import random
 
 import pytest
 
+import command_table
 from servers import await_event, keys_on
 
 LONG = "x" * 300
@@ -20,15 +21,26 @@ VALUES = [
     ("small zset", "listpack", ["ZADD", "1.5", "a", "-inf", "7", "-0", "", "1e17", "07"]),
     ("large zset", "skiplist", ["ZADD", "0.1", "a", "inf", "7", "-0", "", "3", LONG]),
     ("small list", "listpack", ["RPUSH", 1, 2, 3]), ("large list", "quicklist", ["RPUSH", *[LONG] * 100]),
+    ("places", "listpack", ["GEOADD", 13.36, 38.11, "a", 15.08, 37.5, "b"]), ("expiring", "embstr", ["SET", "v", "PXAT", 2**45]),
     ("stream", "stream", ["XADD", "1-1", "a", "b"]),
 ]
 RANGES = "LRANGE ZRANGE ZREVRANGE ZRANGEBYSCORE ZREVRANGEBYSCORE ZCOUNT".split()
+# The proxy runs their handlers. The key follows the name.
+ON_COPIES = ["SMEMBERS", "HKEYS", "HVALS", "HSCAN 0", "HSCAN 0 MATCH a* NOVALUES", "SSCAN 0", "SSCAN 7 COUNT 1", "ZSCAN 0",
+             "BITCOUNT", "BITCOUNT 1 -2 BIT", "BITPOS 0", "BITPOS 1 2", "GETBIT 2", "GETRANGE 1 -1", "SUBSTR 0 0", "BITFIELD_RO GET u8 3", "DIGEST",
+             "GEORADIUS_RO 13 38 500 km ASC WITHDIST", "GEORADIUSBYMEMBER_RO a 500 km DESC",
+             "GEOSEARCH FROMMEMBER a BYBOX 900 900 km ASC WITHCOORD WITHHASH"]
 KEYS = [key for key, _, _ in VALUES] + ["absent"]
 
 
 def reads_of(key):
     for command in "GET STRLEN EXISTS TYPE TTL PTTL LLEN HLEN SCARD ZCARD HGETALL".split():
         yield [command, key]
+    yield from ([command, key, *rest] for command, *rest in map(str.split, ON_COPIES))
+    for command in "SINTERCARD", "ZUNION", "ZINTER", "ZDIFF", "ZINTERCARD":
+        yield from ([command, 2, key, other] for other in ("small zset", "small set", "short intset", "absent"))
+    for command in "SINTER", "SUNION", "SDIFF":
+        yield from ([command, key, other] for other in KEYS)
     for command in "HGET", "HEXISTS", "SISMEMBER", "ZSCORE", "ZRANK", "ZREVRANK", "LINDEX":
         yield from ([command, key, element] for element in ELEMENTS)
     for command in "HMGET", "SMISMEMBER", "ZMSCORE":
@@ -36,12 +48,17 @@ def reads_of(key):
     yield from ([command, key, *bounds] for command in RANGES for bounds in ([0, -1], ["-inf", "inf"]))
 
 
+def all_reads():
+    """Returns those whose replies do not change with the time."""
+    return [words for key in KEYS for words in reads_of(key) if words not in (["TTL", "expiring"], ["PTTL", "expiring"])]
+
+
 def direct_reads(node, wire):
     return int(node.info("bulkhead", wire)["direct_reads"])
 
 
 def from_worker(wire, words):
-    """The raw reply inside a transaction, which is never read directly."""
+    """The raw reply inside a transaction. One that does not arrive whole is never read directly."""
     wire("MULTI")
     wire(*words)
     return wire.raw_call("EXEC").removeprefix(b"*1\r\n")
@@ -57,7 +74,7 @@ def create_values(wire):
 def test_replies_equal_the_workers(big_node, resp):
     wire = big_node.wire(resp)
     create_values(wire)
-    reads = [words for key in KEYS for words in reads_of(key)] + [["MGET", *KEYS], ["EXISTS", *KEYS, *KEYS]]
+    reads = all_reads() + [["MGET", *KEYS], ["EXISTS", *KEYS, *KEYS]]
     expected = [from_worker(wire, words) for words in reads]
     assert [wire.raw_call(*words) for words in reads] == expected
     # In a pipeline the reads share a snapshot. An error would send the reads after it to the workers.
@@ -96,16 +113,88 @@ def test_ranges_equal_the_workers(big_node, count, resp):
     wire("ZADD", "zset", *(word for name in names for word in (rng.choice(scores), name)))
     before = direct_reads(big_node, wire)
     for words in (random_range_read(rng, names) for _ in range(800)):
-        expected = wire.pipeline([["MULTI"], words, ["EXEC"]], wire.raw)[-1].removeprefix(b"*1\r\n")
-        assert wire.raw_call(*words) == expected, words
+        assert wire.raw_call(*words) == from_worker(wire, words), words
     assert direct_reads(big_node, wire) - before > 300
+
+
+@pytest.mark.parametrize("resp", [2, 3])
+def test_combinations_of_sets_equal_the_workers(big_node, resp):
+    wire, rng = big_node.wire(resp), random.Random(resp)
+    numbers, words = [*range(-20, 150), 2**40, -2**63], ["", "07", "1.0", *MANY[:150]]
+    keys = [f"set{i}" for i in range(24)]
+    for key in keys[:-2]:
+        pool = rng.choice([numbers, numbers[:30], numbers[:30] + words[:30], numbers + words])
+        wire("SADD", key, *rng.sample(pool, min(len(pool), rng.choice([1, 5, 20, 20, 60, 128, 129, 300]))))
+    before = direct_reads(big_node, wire)
+    for _ in range(600):
+        some = rng.choices(keys, k=rng.choice([1, 2, 2, 3, 6]))
+        read = rng.choice([["SINTER", *some], ["SUNION", *some], ["SDIFF", *some], ["ZUNION", len(some), *some, "WITHSCORES"]])
+        assert wire.raw_call(*read) == from_worker(wire, read), read
+    assert direct_reads(big_node, wire) - before > 200
+
+
+def test_every_direct_read_is_compared():
+    direct = {row.name for row in command_table.rows() if {"CMD_DIRECT", "CMD_READONLY"} <= {*row.flags}}
+    assert direct - {words[0].lower() for words in all_reads()} == {"mget", "json.get"}  # they have tests of their own
+
+
+def test_a_handler_in_the_proxy_can_build_a_long_reply(big_node):
+    wire, keys = big_node.wire(), [f"set{i}" for i in range(7)]
+    for i, key in enumerate(keys):
+        wire("SADD", key, *range(2**60 + 500 * i, 2**60 + 500 * (i + 1)))
+    for count in 2, 7:
+        for read in ["SUNION", *keys[:count]], ["ZUNION", count, *keys[:count], "WITHSCORES"]:
+            assert wire.raw_call(*read) == from_worker(wire, read)
+
+
+@pytest.mark.parametrize("resp", [2, 3])
+def test_transactions_of_reads_equal_the_workers(big_node, resp):
+    wire, rng = big_node.wire(resp), random.Random(resp)
+    create_values(wire)
+    wire("SET", "long", "x" * 20000)
+    valid = [words for words in all_reads()
+             if words[1] in KEYS and "large" not in str(words) and not wire.raw_call(*words).startswith(b"-")]
+    before = direct_reads(big_node, wire)
+    for _ in range(200):
+        commands = [["MULTI"], *rng.sample(valid, rng.choice([1, 2, 5, 31, 32])), ["EXEC"]]
+        if rng.random() < 0.3:
+            commands.insert(rng.randrange(1, len(commands)), rng.choice([["GET", "long"], ["GET", "stream"], ["GET"]]))
+        expected = [wire.raw_call(*words) for words in commands]
+        assert wire.pipeline(commands, wire.raw) == expected, commands
+    assert direct_reads(big_node, wire) - before > 100
+
+
+def test_a_transaction_of_reads_is_counted_like_any_other(big_node):
+    wire, commands = big_node.wire(), [["MULTI"], ["GET", "a"], ["GET", "b"], ["LLEN", "c"], ["EXEC"]]
+    wire("SET", "a", 1)
+
+    def counts(run):
+        wire("CONFIG", "RESETSTAT")
+        run()
+        info = big_node.info("all", wire)
+        return [str(info[f"cmdstat_{name}"]).split(",")[0] for name in ("multi", "get", "llen", "exec")] + [
+            info[name] for name in ("keyspace_hits", "keyspace_misses")], int(info["direct_reads"])
+
+    expected, _ = counts(lambda: [wire(*words) for words in commands])
+    await_event("a direct transaction has the same counts", lambda: counts(lambda: wire.pipeline(commands)) == (expected, 3))
+
+
+def test_a_transaction_of_reads_fails_if_a_watched_key_has_changed(big_node):
+    wire = big_node.wire()
+    wire("WATCH", "k")
+    big_node.wire()("SET", "k", 1)
+    reads = [["MULTI"], ["GET", "k"], ["EXEC"]]
+    assert [wire.pipeline(reads)[-1] for _ in range(2)] == [None, [b"1"]]
 
 
 def test_every_command_and_encoding_is_served_directly(big_node):
     wire = big_node.wire()
     create_values(wire)
     reads = [["MGET", *KEYS], ["EXISTS", *KEYS], ["STRLEN", "raw"], ["TYPE", "stream"], ["TTL", "int"], ["PTTL", "int"],
-             ["HGETALL", "small hash"], ["SISMEMBER", "intset", 7], ["SCARD", "intset"]]
+             ["HGETALL", "small hash"], ["SISMEMBER", "intset", 7], ["SCARD", "intset"], ["SMEMBERS", "intset"],
+             ["SINTER", "intset", "small set"], ["SINTERCARD", 2, "intset", "small set"], ["ZUNION", 2, "small zset", "absent", "WITHSCORES"],
+             ["GETRANGE", "raw", 0, 1], ["GETBIT", "int", 1], ["DIGEST", "expiring"], ["HSCAN", "small hash", 0],
+             ["GEORADIUSBYMEMBER_RO", "places", "a", 1, "km"]]
     for size in "small", "large":
         reads += [[command, f"{size} {kind}"]
                   for command, kind in [("LLEN", "list"), ("HLEN", "hash"), ("SCARD", "set"), ("ZCARD", "zset")]]
@@ -191,11 +280,18 @@ def test_reads_count_as_access_and_in_the_statistics(big_node):
     assert wire("OBJECT", "IDLETIME", "idle") < 1000
 
 
-def test_mget_is_a_snapshot(big_node):
+@pytest.mark.parametrize("is_transaction", [False, True], ids=["mget", "transaction"])
+def test_a_read_of_several_keys_is_a_snapshot(big_node, is_transaction):
     """One proxy writes; the other reads, so that nothing but the protocol orders the two."""
     (writer,), (reader,) = big_node.wires_by_proxy()
     keys = [keys_on(shard, 4, 1)[0] for shard in range(4)]
     first, second = keys_on(0, 4, 1, "first")[0], keys_on(3, 4, 1, "second")[0]
+
+    def read():
+        if not is_transaction:
+            return reader.pipeline([["MGET", *keys, first, second]] * 8)
+        commands = [["MULTI"], *(["GET", key] for key in (*keys, first, second)), ["EXEC"]]
+        return reader.pipeline(commands * 8)[len(commands) - 1::len(commands)]
 
     def write():
         for i in range(1, 1000):
@@ -205,7 +301,7 @@ def test_mget_is_a_snapshot(big_node):
     with concurrent.futures.ThreadPoolExecutor() as pool:
         writing = pool.submit(write)
         while not writing.done():
-            for *values, earlier, later in reader.pipeline([["MGET", *keys, first, second]] * 8):
+            for *values, earlier, later in read():
                 assert len(set(values)) == 1
                 assert int(earlier or 0) >= int(later or 0)
         writing.result()

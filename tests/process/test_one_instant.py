@@ -41,8 +41,9 @@ def test_a_deadline_passes_while_one_shard_is_late(make_cluster):
 
 
 @pytest.mark.real_time("ptrace")
-def test_a_direct_read_takes_its_time_inside_the_snapshot(make_cluster, tmp_path):
-    """Two keys expire together. One is removed after a proxy has received MGET, and before it reads them."""
+@pytest.mark.parametrize("function", ["direct_read", "direct_read_transaction"])
+def test_a_direct_read_takes_its_time_inside_the_snapshot(make_cluster, tmp_path, function):
+    """Two keys expire together. One is removed after a proxy has received the read, and before it looks at them."""
     clock = Clock(tmp_path / "clock", 0)
     cluster = make_cluster(shards=2, proxies=2, enable_debug_command="yes", environment=clock.environment)
     (wire,), (other,) = connect(cluster, 1)
@@ -50,22 +51,24 @@ def test_a_direct_read_takes_its_time_inside_the_snapshot(make_cluster, tmp_path
     deadline = str(int(time.time()) + HOUR)
     run(other, ("DEBUG", "SET-ACTIVE-EXPIRE", "0"), *[("SET", key, "1", "EXAT", deadline) for key in keys])
 
-    def has_stopped_in_mget():
+    commands = [("MGET", *keys)] if function == "direct_read" else [("MULTI",), *[("GET", key) for key in keys], ("EXEC",)]
+
+    def has_stopped_in_read():
         if select.select([wire.sock], [], [], 0)[0]:
-            assert wire.read() == [b"1", b"1"]
-            wire.send("MGET", *keys)
+            assert [wire.read() for _ in commands][-1] == [b"1", b"1"]
+            pipeline(wire, *commands)
         return process_state(pid) == "T"
 
     try:
-        with step_kill_in_background("--pid", pid, "--at", cluster.function_address("proxy", 0, "direct_read"),
+        with step_kill_in_background("--pid", pid, "--at", cluster.function_address("proxy", 0, function),
                                      "--steps", 0, "--signal", int(signal.SIGSTOP)):
-            wire.send("MGET", *keys)
-            await_event("the proxy has stopped", has_stopped_in_mget)
+            pipeline(wire, *commands)
+            await_event("the proxy has stopped", has_stopped_in_read)
         clock.set(2 * HOUR)
         assert call(other, "DEL", keys[0]) == 0
     finally:
         os.kill(pid, signal.SIGCONT)
-    assert wire.read() == [None, None]
+    assert [wire.read() for _ in commands][-1] == [None, None]
 
 
 @pytest.mark.real_time("cpu")

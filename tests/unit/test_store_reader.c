@@ -383,6 +383,31 @@ static void note_blocks(struct entry *e)
 	ck_assert(value_ops_of(e->type_enc)->check(&check, entry_value(e), &why));
 }
 
+/* Returns true if the value could be copied. The digest walks all of the copy. */
+static bool digest_copy(const struct key *k, uint8_t sum[VALUE_DIGEST_BYTES])
+{
+	static struct read_copies copies;
+	struct read_entry e;
+	copies.used = 0;
+	memset(sum, 0, VALUE_DIGEST_BYTES);
+	if (arena_read_entry(&view, 0, k, 0, &e) != READ_FOUND)
+		return false;
+	const struct entry *copy = arena_read_copy(&e, &copies);
+	if (copy != NULL && entry_type(copy) != TYPE_STRING)
+		value_ops_of(copy->type_enc)->digest(entry_value(copy), sum);
+	return copy != NULL;
+}
+
+static void check_copy(const struct key *k, const struct entry *e)
+{
+	const struct value_ops *ops = value_ops_of(e->type_enc);
+	uint8_t expected[VALUE_DIGEST_BYTES] = { 0 }, sum[VALUE_DIGEST_BYTES];
+	ck_assert_int_eq(digest_copy(k, sum), ops->read_bytes != NULL);
+	if (ops->read_bytes != NULL)
+		ops->digest(entry_value(e), expected);
+	ck_assert_mem_eq(sum, expected, sizeof(sum));
+}
+
 /* Every type, size and kind of name. Then the same with words of the entry and of the value's
  * blocks overwritten: the read must end without a fault. */
 START_TEST(test_collections)
@@ -401,6 +426,7 @@ START_TEST(test_collections)
 		for (unsigned i = 0; i < collection_count(version); i++)
 			ck_assert_int_eq(check_collection(&view, &k, i, &seen), COLLECTION_RIGHT);
 		ck_assert_uint_eq(seen, version);
+		check_copy(&k, e);
 		TEST_UNPOISON(store.sh.arena, atomic_load(&store.sh.arena->brk));
 		note_blocks(e);
 		for (unsigned i = 0; i < 1000; i++) {
@@ -414,6 +440,7 @@ START_TEST(test_collections)
 			*target = kinds[rng_below(&rng, 4)];
 			read_in_stages(k);
 			(void)check_collection(&view, &k, i, &seen);
+			(void)digest_copy(&k, (uint8_t[VALUE_DIGEST_BYTES]){ 0 });
 			*target = good;
 		}
 		tx_check_reset(&store.sh);

@@ -143,6 +143,9 @@ struct exec {
 	 * private bytes they name. */
 	const struct key *hashed, *hashed_end;
 	struct buf *reply;
+	/* In a proxy, what the lookups find (copies.h). Elsewhere there are none. */
+	const struct exec_copy *copies;
+	uint32_t copy_count;
 	/* NULL: all keys are this shard's. */
 	struct exec_home *home;
 	/* NULL: it cannot wait, and answers nil (a command of a transaction, or of another one). */

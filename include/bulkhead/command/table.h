@@ -113,6 +113,10 @@ enum command_trait {
 	/* Proxy commands that run before the key commands that follow them in MULTI (ADR 166). */
 	TRAIT_SHOWS_EFFECTS = 1u << 28, /* it changes nothing, and would show what they do */
 	TRAIT_SETS_UP = 1u << 29,       /* it changes what they do, or erases their traces */
+	/* Any other trait keeps a command out of windows and runs (ADR 261), so that a new one
+	 * cannot be overlooked there. */
+	TRAITS_OF_BATCHES = TRAIT_REMOTE_READ | TRAIT_READS_DATA | TRAIT_TAKES_NOTHING |
+			    TRAIT_SERVES_MOVE | TRAIT_SHORT | TRAIT_ENDS_IN_VALUE,
 };
 
 /* The arguments of a command that takes elements from whichever of its keys has some. A timeout is

@@ -27,8 +27,9 @@ enum {
 	READ_VALUE_MAX = 16 << 10, /* copied at once; a longer value is read in pieces */
 	READ_PACK_MAX = 8 << 10,
 	READ_PACK_PADDING = 16,
-	READ_RANGE_MAX = 128,   /* elements */
-	READ_TOGETHER_MAX = 32, /* lookups whose cache misses overlap */
+	READ_COPIES_BYTES = 9 << 10, /* of one command; they bound its work in the proxy */
+	READ_RANGE_MAX = 128,        /* elements */
+	READ_TOGETHER_MAX = 32,      /* lookups whose cache misses overlap */
 };
 
 enum read_result {
@@ -60,6 +61,11 @@ struct read_collection {
 	const struct read_entry *entry;
 	uint32_t pack_bytes;
 	uint8_t pack[READ_PACK_MAX + READ_PACK_PADDING];
+};
+
+struct read_copies {
+	uint64_t used;
+	uint8_t room[READ_COPIES_BYTES + READ_PACK_PADDING];
 };
 
 /* Consecutive elements of a list or sorted set. */
@@ -135,6 +141,11 @@ bool arena_read_range(const struct read_entry *e, const struct read_range *range
 		      struct read_element *ret);
 /* Counts the members of a sorted set that precede the bound. */
 bool arena_read_rank(const struct read_entry *e, const struct read_bound *bound, uint64_t *ret);
+
+/* Returns a private, well-formed entry with the same value and expiry, but without its name. Returns
+ * NULL unless the value is a string, or a hash, set or sorted set of one block, and fits into `c`.
+ */
+struct entry *arena_read_copy(const struct read_entry *e, struct read_copies *c);
 
 /* These two are complete reads, with their own validation. */
 

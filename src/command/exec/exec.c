@@ -8,6 +8,7 @@
 #include "bulkhead/base/num.h"
 #include "bulkhead/base/scratch.h"
 #include "bulkhead/base/spill.h"
+#include "bulkhead/command/copies.h"
 #include "bulkhead/command/transaction.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/arena.h"
@@ -274,8 +275,22 @@ static struct entry *read_foreign(struct exec *x, const struct key *k)
 	return e;
 }
 
+/* A key that the command table does not name is left to the worker. */
+static struct entry *find_copy(struct exec *x, const struct key *k)
+{
+	for (const struct exec_copy *c = x->copies; c < x->copies + x->copy_count; c++) {
+		if (c->key->hash == k->hash && c->key->len == k->len &&
+		    memcmp(c->key->ptr, k->ptr, k->len) == 0)
+			return c->entry;
+	}
+	x->is_error = true;
+	return NULL;
+}
+
 struct entry *exec_lookup(struct exec *x, const struct key *k)
 {
+	if (x->copy_count > 0)
+		return find_copy(x, k);
 	if (!exec_is_own(x, k))
 		return read_foreign(x, k);
 	return mut_lookup_read(x->sh, x->db, k, !x->no_touch);
@@ -283,6 +298,8 @@ struct entry *exec_lookup(struct exec *x, const struct key *k)
 
 struct entry *exec_peek(struct exec *x, const struct key *k)
 {
+	if (x->copy_count > 0)
+		return find_copy(x, k);
 	if (!exec_is_own(x, k))
 		return read_foreign(x, k);
 	return mut_lookup_read(x->sh, x->db, k, false);
@@ -397,6 +414,8 @@ bool exec_ship(struct exec *x, const struct key *k, uint16_t command, uint32_t a
 
 uint64_t exec_value_bytes(const struct exec *x, const struct entry *e, uint64_t samples)
 {
+	if (x->copy_count > 0)
+		return 0; /* a copy is too small to need a reservation */
 	uint64_t shard = arena_shard_of(e);
 	bool is_peers = x->home && shard < BH_SHARDS_MAX && shard != x->sh->index &&
 			(x->home->shards >> shard & 1);

@@ -1,7 +1,9 @@
-/* Builds replies from entries that were read directly. Each must equal the reply of the command's
- * handler in src/command; tests/integration/test_direct_reads.py compares the two. */
+/* Builds replies from entries that were read directly. Most reads run their usual handler on copies
+ * of small values. The most frequent ones have a function here, which also finds an element in a
+ * value of any size. tests/integration/test_direct_reads.py compares all with the worker's. */
 #include "direct/answer.h"
 
+#include "bulkhead/command/copies.h"
 #include "bulkhead/resp/writer.h"
 #include "direct/range.h"
 #include "types/json/store/reader_json.h"
@@ -247,24 +249,6 @@ static bool answer_hexists(const struct answer *a)
 	return write_elements(a, TYPE_HASH, write_has_field);
 }
 
-static bool answer_hgetall(const struct answer *a)
-{
-	const struct read_entry *e = a->entries[0];
-	struct read_collection c;
-	struct read_text text;
-	uint64_t count = 0;
-	uint32_t cursor = 0;
-	if (e && (e->type != TYPE_HASH || !arena_read_open(e, &c) || !arena_read_count(e, &count)))
-		return false;
-	resp_write_map_head(a->out, a->resp, count);
-	for (uint64_t i = 0; i / 2 < count; i++) {
-		if (arena_read_next(&c, &cursor, &text) != READ_FOUND ||
-		    !write_text(a, READ_FOUND, &text))
-			return false;
-	}
-	return true;
-}
-
 static bool answer_sismember(const struct answer *a)
 {
 	return write_elements(a, TYPE_SET, write_has_member);
@@ -312,13 +296,41 @@ static bool answer_json_get(const struct answer *a)
 	return true;
 }
 
-/* These commands have CMD_DIRECT in the command table. */
+/* ---- any other read ---- */
+
+static bool answer_by_handler(const struct answer *a)
+{
+	static struct read_copies room;
+	static struct buf reply;
+	struct exec_copy copies[KEYED_KEYS_MAX];
+	room.used = 0;
+	for (uint32_t i = 0; i < a->call->key_count; i++) {
+		const struct read_entry *e = a->entries[i];
+		copies[i].key = &a->call->keys[i].key;
+		copies[i].entry = e ? arena_read_copy(e, &room) : NULL;
+		if (e && !copies[i].entry)
+			return false;
+	}
+	struct exec x = { .cmd = a->call->cmd,
+			  .argv = a->argv,
+			  .argc = a->argc,
+			  .resp = a->resp,
+			  .reply = &reply,
+			  .copies = copies,
+			  .copy_count = a->call->key_count };
+	buf_clear(&reply);
+	if (!exec_on_copies(&x, proxy.now_ms) || a->out->len + reply.len > ANSWER_SHORT_BYTES)
+		return false;
+	buf_append(a->out, reply.data, reply.len);
+	return true;
+}
+
+/* A read with CMD_DIRECT that has no row here is answered by its handler, and is an access. */
 static const struct answer_kind kinds[COMMAND__COUNT] = {
 	[COMMAND_exists] = { answer_exists, false },
 	[COMMAND_get] = { answer_get, true },
 	[COMMAND_hexists] = { answer_hexists, true },
 	[COMMAND_hget] = { answer_hget, true },
-	[COMMAND_hgetall] = { answer_hgetall, true },
 	[COMMAND_hlen] = { answer_hlen, true },
 	[COMMAND_hmget] = { answer_hmget, true },
 	[COMMAND_json_get] = { answer_json_get, true },
@@ -347,5 +359,8 @@ static const struct answer_kind kinds[COMMAND__COUNT] = {
 
 const struct answer_kind *answer_kind_of(const struct command *cmd)
 {
-	return kinds[cmd->id].write ? &kinds[cmd->id] : NULL;
+	static const struct answer_kind by_handler = { answer_by_handler, true };
+	if (kinds[cmd->id].write)
+		return &kinds[cmd->id];
+	return (cmd->flags & CMD_DIRECT) && (cmd->flags & CMD_READONLY) ? &by_handler : NULL;
 }

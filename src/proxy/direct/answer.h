@@ -6,6 +6,7 @@
 #include "proxy.h"
 
 struct answer {
+	const struct keyed_call *call;
 	uint32_t argc;
 	const struct arg *argv;
 	int resp;

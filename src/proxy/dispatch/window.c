@@ -7,14 +7,11 @@
 
 enum kind { KIND_UNKNOWN, KIND_OTHER, KIND_KEYS, KIND_CHANNEL, KIND_MULTI, KIND_EXEC };
 
-/* A trait that is not named here keeps a command out, so a new one cannot be overlooked. */
 static enum kind find_kind(const struct command *cmd)
 {
-	const uint32_t harmless = TRAIT_REMOTE_READ | TRAIT_READS_DATA | TRAIT_TAKES_NOTHING |
-				  TRAIT_SERVES_MOVE | TRAIT_SHORT | TRAIT_ENDS_IN_VALUE;
 	if (cmd->id == COMMAND_multi || cmd->id == COMMAND_exec)
 		return cmd->id == COMMAND_multi ? KIND_MULTI : KIND_EXEC;
-	if ((cmd->traits & ~harmless) != 0 || cmd->parent >= 0 ||
+	if ((cmd->traits & ~(uint32_t)TRAITS_OF_BATCHES) != 0 || cmd->parent >= 0 ||
 	    (cmd->flags & (CMD_BARRIER | CMD_ADMIN | CMD_NO_AUTH | CMD_NO_MULTI)))
 		return KIND_OTHER;
 	if (cmd->where == RUN_CHANNEL)
@@ -93,10 +90,12 @@ static inline __attribute__((always_inline)) bool hash_keys(const struct window 
 	return true;
 }
 
-/* After MULTI. Returns the number of its commands, or 0 unless all are there and need one shard. */
+/* After MULTI. Returns the number of its commands, or 0 unless all are there, and they are direct
+ * reads or need one shard. */
 static unsigned fill_transaction(struct window *w, struct cursor s)
 {
 	s.argv = w->args + TRANSACTION_ARGS;
+	w->only_reads = w->has_one_shard = true;
 	for (unsigned n = 0; n < WINDOW_CALLS; n++) {
 		struct keyed_call *call = &w->calls[n];
 		const enum kind kind = parse(w, &s, call);
@@ -104,8 +103,11 @@ static unsigned fill_transaction(struct window *w, struct cursor s)
 			w->ends[n] = s.at;
 			return n;
 		}
-		if (kind != KIND_KEYS || !hash_keys(w, &s, call) || call->is_spread ||
-		    call->keys->shard != w->keys->shard)
+		if (kind != KIND_KEYS || !hash_keys(w, &s, call))
+			break;
+		w->only_reads &= answer_kind_of(call->cmd) != NULL;
+		w->has_one_shard &= !call->is_spread && call->keys->shard == w->keys->shard;
+		if (!w->only_reads && !w->has_one_shard)
 			break;
 	}
 	return 0;

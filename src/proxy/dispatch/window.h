@@ -12,6 +12,7 @@ struct window {
 	/* The calls stood between MULTI and EXEC, which ends at ends[count]. TRANSACTION_ARGS of
 	 * `args` are free before theirs. */
 	bool is_transaction;
+	bool only_reads, has_one_shard; /* of a transaction; at least one holds */
 	struct keyed_call calls[WINDOW_CALLS];
 	size_t ends[WINDOW_CALLS]; /* of each command in the input */
 	struct arg args[WINDOW_ARGS];

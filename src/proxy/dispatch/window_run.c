@@ -155,8 +155,33 @@ static bool may_run(const struct client *c, enum command_id id)
 	return users_allow(c, &command_table[id], 1, &name);
 }
 
+/* Only a worker knows whether a watched key has changed. */
+static bool read_transaction(struct client *c, const struct window *w)
+{
+	if (!w->only_reads || c->watch.shards != 0 || !direct_may_read(c))
+		return false;
+	if (dispatch_lap_ns == 0)
+		dispatch_lap_ns = clock_mono_ns();
+	if (!direct_read_transaction(c, w->calls, w->count))
+		return false;
+	count_reads(c, w->calls, w->count);
+	stats_count_calls(&command_table[COMMAND_multi], 0, 1);
+	stats_count_calls(&command_table[COMMAND_exec], 0, 1);
+	return true;
+}
+
+static bool send_transaction(struct client *c, struct window *w)
+{
+	if (!w->has_one_shard || !transaction_send_whole(c, w->calls, w->count, w->args))
+		return false;
+	c->yield.has_pushed = true; /* as for any EXEC */
+	dispatch_lap_ns = 0;
+	proxy.page->commands[COMMAND_exec].calls++;
+	return true;
+}
+
 /* Returns how many commands it has run, with MULTI and EXEC. */
-static unsigned send_transaction(struct client *c, struct window *w)
+static unsigned run_transaction(struct client *c, struct window *w)
 {
 	_Static_assert((int)WINDOW_CALLS <= (int)TRANSACTION_WHOLE_MAX, "the table has room");
 	if ((c->flags & CLIENT_RESTRICTED) &&
@@ -166,11 +191,8 @@ static unsigned send_transaction(struct client *c, struct window *w)
 		if (!passes_alone(c, &w->calls[i], true))
 			return 0;
 	}
-	if (!transaction_send_whole(c, w->calls, w->count, w->args))
+	if (!read_transaction(c, w) && !send_transaction(c, w))
 		return 0;
-	c->yield.has_pushed = true; /* as for any EXEC */
-	dispatch_lap_ns = 0;
-	proxy.page->commands[COMMAND_exec].calls++;
 	proxy_stats()->requests++;
 	c->last_command = &command_table[COMMAND_exec];
 	c->total_commands += w->count + 2;
@@ -189,7 +211,7 @@ unsigned dispatch_window(struct client *c, unsigned most)
 		return 0;
 	const bool is_open = admit_is_open();
 	if (w.is_transaction)
-		return is_open ? send_transaction(c, &w) : 0;
+		return is_open ? run_transaction(c, &w) : 0;
 	unsigned n = read_window(c, &w, is_open, &has_missed);
 	if (n == 0 || (n < w.count && answer_kind_of(w.calls[n].cmd) == NULL))
 		n = send_window(c, &w, n, is_open);

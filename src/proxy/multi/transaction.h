@@ -91,6 +91,8 @@ uint64_t transaction_message_shards(const struct client *c);
 enum { TRANSACTION_WHOLE_MAX = 32 };
 bool transaction_send_whole(struct client *c, const struct keyed_call *calls, unsigned count,
 			    struct arg *argv);
+/* Appends the replies to MULTI and to `count` commands after it. */
+void transaction_write_queued(struct buf *out, unsigned count);
 /* WATCH: asks the shards of the keys. */
 enum dispatch_result transaction_watch(struct client *c, uint32_t argc, const struct arg *argv);
 /* c watches nothing any more. */

@@ -32,13 +32,11 @@ static uint32_t fill_table(struct whole_table *t, const struct client *c,
 	return argc;
 }
 
-static void reply_queued(struct client *c, unsigned count)
+void transaction_write_queued(struct buf *out, unsigned count)
 {
-	struct buf *out = client_reply(c);
 	buf_append_str(out, "+OK\r\n");
 	for (unsigned i = 0; i < count; i++)
 		buf_append_str(out, "+QUEUED\r\n");
-	client_reply_end(c);
 }
 
 bool transaction_send_whole(struct client *c, const struct keyed_call *calls, unsigned count,
@@ -58,7 +56,8 @@ bool transaction_send_whole(struct client *c, const struct keyed_call *calls, un
 	    budget_refusal(proxy.shards[shard].page, t.head.flags, bytes) != NULL ||
 	    !budget_allows(POOL_REQUEST, bytes) || !route_prepare(&sender, c, cmd, shard, bytes))
 		return false;
-	reply_queued(c, count);
+	transaction_write_queued(client_reply(c), count);
+	client_reply_end(c);
 	route_write(&sender, c, cmd, shard, argc, argv, bytes);
 	c->last->has_write = (t.head.flags & CMD_WRITE) != 0;
 	for (unsigned i = 0; i < count; i++)

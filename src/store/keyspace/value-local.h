@@ -4,6 +4,7 @@
 #ifndef BULKHEAD_STORE_KEYSPACE_VALUE_LOCAL_H
 #define BULKHEAD_STORE_KEYSPACE_VALUE_LOCAL_H
 
+#include "bulkhead/store/arena.h"
 #include "bulkhead/store/effect.h"
 #include "bulkhead/store/keyspace.h"
 #include "bulkhead/store/value.h"
@@ -32,7 +33,14 @@ struct value_check {
 	/* Is this the start of a live block of at least so many bytes that nobody has claimed
 	 * before? arena_usable() may be asked about it then. If not, the check has failed. */
 	bool (*claim)(struct value_check *c, const void *ptr, uint64_t bytes);
+	uint64_t copy_bytes; /* without `sh`: the size of the one private block that is checked */
 };
+
+/* Returns the size of a claimed block. */
+static inline uint64_t value_check_usable(const struct value_check *c, const void *block)
+{
+	return c->sh != NULL ? arena_usable(c->sh, block) : c->copy_bytes;
+}
 
 enum { VALUE_DIGEST_BYTES = KEYSPACE_DIGEST_BYTES };
 
@@ -71,6 +79,9 @@ struct value_ops {
 	bool (*has_field_ttl)(void *value);
 	/* Optional: the offset in the root of a dict whose lookups are worth prefetching. */
 	size_t prefetched_dict;
+	/* Optional, for a value of one block that proxies may copy: its size, read by the rules of
+	 * reader.c. check() must then use value_check_usable(). */
+	uint64_t (*read_bytes)(const struct read_entry *e);
 };
 
 /* A row starts with one of these, so that a missing or NULL method does not compile. */
@@ -81,7 +92,8 @@ struct value_ops {
 	.copy = &(copy_), .digest = &(digest_), .check = &(check_), .emit = &(emit_), \
 	.blocks = &(blocks_), .shed = &(shed_), .bytes = &(bytes_), .defrag = &(defrag_)
 
-/* The image methods of a value that is one pack. */
+/* The read_bytes and image methods of a value that is one pack. */
+uint64_t reader_pack_bytes(const struct read_entry *e);
 const uint8_t *image_of_pack(const void *value, uint64_t *ret_len);
 void *image_to_pack(struct shard *sh, const struct image *image);
 

@@ -30,15 +30,13 @@ enum kind { KIND_UNKNOWN, KIND_ALONE, KIND_SHORT, KIND_TIMED };
 
 static enum kind find_kind(const struct command *cmd)
 {
-	const uint32_t harmless = TRAIT_REMOTE_READ | TRAIT_READS_DATA | TRAIT_TAKES_NOTHING |
-				  TRAIT_SERVES_MOVE | TRAIT_SHORT | TRAIT_ENDS_IN_VALUE;
 	if (cmd->id == COMMAND_shard_watch || cmd->id == COMMAND_shard_unwatch)
 		return KIND_SHORT;
 	if ((cmd->where != RUN_ONE && cmd->where != RUN_SPLIT && cmd->where != RUN_HOME &&
 	     cmd->where != RUN_CHANNEL) ||
 	    (cmd->flags & (CMD_SCRIPT | CMD_BLOCKING | CMD_ADMIN | CMD_INTERNAL)) ||
-	    (cmd->traits & ~harmless) || (cmd->first_key <= 0 && cmd->where != RUN_CHANNEL) ||
-	    command_handler(cmd->id) == NULL)
+	    (cmd->traits & ~(uint32_t)TRAITS_OF_BATCHES) ||
+	    (cmd->first_key <= 0 && cmd->where != RUN_CHANNEL) || command_handler(cmd->id) == NULL)
 		return KIND_ALONE;
 	return (cmd->flags & CMD_FAST) || (cmd->traits & TRAIT_SHORT) ? KIND_SHORT : KIND_TIMED;
 }

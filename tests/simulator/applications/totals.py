@@ -26,14 +26,20 @@ class Transfers(Application):
         link("MSET", *(word for pair in zip(self.accounts, [-sum(amounts), *amounts]) for word in pair))
 
     def _audit(self, link):
-        balances = link("MGET", *self.accounts)
+        self._note(link, link("MGET", *self.accounts))
+
+    def _audit_both_ways(self, link):
+        self._audit(link)
+        self._note(link, link.pipeline([("MULTI",), *(("GET", account) for account in self.accounts), ("EXEC",)])[-1])
+
+    def _note(self, link, balances):
         if sum(int(balance or 0) for balance in balances) != 0:
             self.wrong_reads.append(balances)
             report.log(f"{self.name}: {link.node} shows balances that do not add up to 0")
 
     def clients(self):
         # An MSET would repair the balances after half a transfer, so only some rounds have it.
-        return [self._transfer, self.rng.choice([self._transfer, self._transfer, self._reset]), self._audit]
+        return [self._transfer, self.rng.choice([self._transfer, self._transfer, self._reset]), self._audit_both_ways]
 
     def check_backup(self, link, source):
         self._audit(link)

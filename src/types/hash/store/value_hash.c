@@ -90,7 +90,8 @@ static bool pack_check_fields(struct value_check *c, const void *value, unsigned
 	const struct pack *pk = value;
 	if (!c->claim(c, pk, sizeof(*pk)))
 		return false;
-	if (!pack_verify(pk, arena_usable(c->sh, pk)) || pk->count == 0 || pk->count % width != 0) {
+	if (!pack_verify(pk, value_check_usable(c, pk)) || pk->count == 0 ||
+	    pk->count % width != 0) {
 		*ret_why = "a hash in a damaged pack";
 		return false;
 	}
@@ -137,6 +138,7 @@ static void emit_triples(struct shard *sh, const struct effect *base, const void
 static const struct value_ops value_ops_hash_pack = {
 	ONE_BLOCK_METHODS(pack_copy, digest_pairs, check_pairs, emit_pairs, image_of_pack,
 			  image_to_pack),
+	.read_bytes = reader_pack_bytes,
 };
 
 static bool has_field_ttl(void *value)

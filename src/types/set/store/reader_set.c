@@ -17,6 +17,14 @@ bool set_direct_count(const struct read_entry *e, uint64_t *ret)
 	return true;
 }
 
+uint64_t intset_direct_bytes(const struct read_entry *e)
+{
+	const struct intset *set = e->block;
+	if (!reader_may_load(e->view, set, sizeof(*set)))
+		return 0;
+	return sizeof(*set) + LOAD(set->base_bytes) + (uint64_t)LOAD(set->count) * LOAD(set->width);
+}
+
 static enum read_result find_in_intset(const struct read_entry *e, const uint8_t *name,
 				       uint32_t len)
 {

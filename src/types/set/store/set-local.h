@@ -104,6 +104,7 @@ const uint8_t *set_pack_find(const struct pack *pk, const struct set_member *m);
 /* ---- methods for value_set.c ---- */
 
 bool set_defrag(struct defrag *d, void *value);
+uint64_t intset_direct_bytes(const struct read_entry *e);
 bool set_direct_count(const struct read_entry *e, uint64_t *ret);
 extern const struct element_ops set_elements;
 

@@ -57,7 +57,7 @@ static bool check_intset(struct value_check *c, const void *value, const char **
 {
 	if (!c->claim(c, value, sizeof(struct intset)))
 		return false;
-	if (intset_verify(value, arena_usable(c->sh, value)))
+	if (intset_verify(value, value_check_usable(c, value)))
 		return true;
 	*ret_why = "a damaged or empty intset";
 	return false;
@@ -106,6 +106,7 @@ static const struct value_ops value_ops_set_intset = {
 			  intset_from),
 	.decode = decode_intset,
 	.encode = encode_intset,
+	.read_bytes = intset_direct_bytes,
 };
 
 /* --- packs ------------------------------------------------------------------------------------ */
@@ -126,7 +127,7 @@ static bool check_pack(struct value_check *c, const void *value, const char **re
 	const struct pack *pk = value;
 	if (!c->claim(c, pk, sizeof(*pk)))
 		return false;
-	if (pack_verify(pk, arena_usable(c->sh, pk)) && pk->count > 0)
+	if (pack_verify(pk, value_check_usable(c, pk)) && pk->count > 0)
 		return true;
 	*ret_why = "a damaged or empty pack of a set";
 	return false;
@@ -140,6 +141,7 @@ static void emit_pack(struct shard *sh, const struct effect *base, const void *v
 static const struct value_ops value_ops_set_pack = {
 	ONE_BLOCK_METHODS(copy_pack, digest_pack, check_pack, emit_pack, image_of_pack,
 			  image_to_pack),
+	.read_bytes = reader_pack_bytes,
 };
 
 /* --- tables ----------------------------------------------------------------------------------- */

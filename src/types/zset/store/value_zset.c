@@ -55,7 +55,7 @@ static bool pack_check_value(struct value_check *c, const void *value, const cha
 	unsigned n = 0;
 	if (!c->claim(c, pk, sizeof(*pk)))
 		return false;
-	if (!pack_verify(pk, arena_usable(c->sh, pk)) || pk->count == 0 || pk->count % 2 != 0) {
+	if (!pack_verify(pk, value_check_usable(c, pk)) || pk->count == 0 || pk->count % 2 != 0) {
 		*ret_why = "a sorted set's pack is damaged";
 		return false;
 	}
@@ -82,6 +82,7 @@ static void pack_emit(struct shard *sh, const struct effect *base, const void *v
 static const struct value_ops value_ops_zset_pack = {
 	ONE_BLOCK_METHODS(pack_copy, pack_digest, pack_check_value, pack_emit, image_of_pack,
 			  image_to_pack),
+	.read_bytes = reader_pack_bytes,
 };
 
 /* --- trees ---------------------------------------------------------------------------------- */
