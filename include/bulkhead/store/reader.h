@@ -142,9 +142,9 @@ bool arena_read_range(const struct read_entry *e, const struct read_range *range
 /* Counts the members of a sorted set that precede the bound. */
 bool arena_read_rank(const struct read_entry *e, const struct read_bound *bound, uint64_t *ret);
 
-/* Returns a private, well-formed entry with the same value and expiry, but without its name. Returns
- * NULL unless the value is a string, or a hash, set or sorted set of one block, and fits into `c`.
- */
+/* Returns a private, well-formed entry with the same value and expiry, but without its name. The
+ * value must be a string, or a hash, set or sorted set of one block. Returns NULL for any other,
+ * or if `c` has no room. */
 struct entry *arena_read_copy(const struct read_entry *e, struct read_copies *c);
 
 /* These two are complete reads, with their own validation. */

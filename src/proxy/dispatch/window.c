@@ -2,6 +2,7 @@
 
 #include "bulkhead/base/short.h"
 #include "bulkhead/command/transaction.h"
+#include "direct.h"
 #include "direct/answer.h"
 #include "routing/single.h"
 
@@ -83,7 +84,7 @@ static inline __attribute__((always_inline)) bool hash_keys(const struct window 
 			return false;
 		route_locate(s->key, &call->argv[i]);
 		call->is_spread |= s->key++->shard != call->keys->shard;
-		if (call->is_spread && answer_kind_of(cmd) == NULL)
+		if (call->is_spread && (answer_kind_of(cmd) == NULL || !direct_may_read(s->c)))
 			return false;
 	}
 	call->key_count = (uint32_t)(s->key - call->keys);

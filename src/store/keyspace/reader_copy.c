@@ -1,7 +1,7 @@
 /* Private copies of small values, for code that trusts its entries. Proxy.
  *
- * A copy may be torn, and an arena may be corrupt. So the copy of a collection passes the check that
- * its type also applies to images from files and peers. */
+ * A copy may be torn, and an arena may be corrupt. So the copy of a collection passes the check
+ * that its type also applies to images from files and peers. */
 #include "bulkhead/store/pack.h"
 #include "keyspace/entry-local.h"
 #include "keyspace/reader-local.h"
