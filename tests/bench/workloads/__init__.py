@@ -35,7 +35,7 @@ def measure(bench: ModuleType, servers: list[Any], load: loads.Load, seconds: fl
         done = driver.run(load.rate, seconds)
         nodes.await_replicas(servers)
         (cpu_us, wakeups), (primary_cpu_us, _) = everyone.per(done.requests), primary.per(done.requests)
-    return report.Result(cpu_us, wakeups, primary_cpu_us, done.per_second, done.p50_ms)
+    return report.Result(cpu_us, wakeups, primary_cpu_us, done.per_second, done.p50_ms, done.p99_ms)
 
 
 def compare(bench: ModuleType, options: argparse.Namespace, comparison: report.Comparison) -> None:

@@ -31,6 +31,7 @@ class Run(NamedTuple):
     requests: float
     per_second: float
     p50_ms: float
+    p99_ms: float
 
 
 class Encoded(NamedTuple):
@@ -68,14 +69,14 @@ def has_replies(data: bytes, count: int) -> bool:
     return at <= len(data)
 
 
-def send_pipelines(bench: ModuleType, port: int, pipeline: Encoded, count: int, seconds: float = 0) -> tuple[float, float]:
-    """Ends after `count` of them, or after `seconds` if given. Returns pipelines per second, and the median latency in ms."""
+def send_pipelines(bench: ModuleType, port: int, pipeline: Encoded, count: int, seconds: float = 0) -> tuple[float, float, float]:
+    """Ends after `count` of them, or after `seconds` if given. Returns pipelines per second, and the median and 99th percentile in ms."""
     words = [bench.CLIENT, "--ms", int(seconds * 1000), port, PIPELINING_CONNECTIONS, count, pipeline.replies, traffic.KEYS]
     done = subprocess.run(list(map(str, words)), input=pipeline.data, stdout=subprocess.PIPE, check=True, timeout=seconds + 5 * PATIENCE_S)
-    per_second, p50_ms, _, errors = map(float, done.stdout.split())
+    per_second, p50_ms, p99_ms, errors = map(float, done.stdout.split())
     if errors:
         sys.exit(f"{errors:.0f} error replies")
-    return per_second, p50_ms
+    return per_second, p50_ms, p99_ms
 
 
 class Driver(contextlib.ExitStack):
@@ -116,7 +117,7 @@ class Driver(contextlib.ExitStack):
                     sys.exit(f"job {job} has run twice")
                 latencies.append(time.monotonic() - start - in_flight.pop(job))
         requests = len(latencies) * self.requests_per_job
-        return Run(requests, requests / now, statistics.median(latencies) * 1000)
+        return Run(requests, requests / now, statistics.median(latencies) * 1000, sorted(latencies)[len(latencies) * 99 // 100] * 1000)
 
 
 class Program(Driver):
@@ -225,9 +226,9 @@ class Pool(Driver):
     def run(self, rate: int | None, seconds: float) -> Run:
         if rate:
             return super().run(rate, seconds)
-        pipelines_per_second, p50_ms = send_pipelines(self.bench, self.server.port, self.pipeline, shapes.REQUESTS_MAX, seconds)
+        pipelines_per_second, p50_ms, p99_ms = send_pipelines(self.bench, self.server.port, self.pipeline, shapes.REQUESTS_MAX, seconds)
         per_second = pipelines_per_second * self.batch_size
-        return Run(per_second * seconds, per_second, p50_ms)
+        return Run(per_second * seconds, per_second, p50_ms, p99_ms)
 
 
 class MixPool(Pool):

@@ -15,6 +15,7 @@ class Result(NamedTuple):
     primary_cpu_us: float
     per_second: float
     p50_ms: float
+    p99_ms: float
 
 
 def print_row(*cells: str) -> None:
@@ -70,5 +71,6 @@ class Comparison:
         self.print_table("requests or jobs per second", "per_second", [load for load in self.loads if not load.rate], min)
         self.print_table("wake-ups per request or job", "wakeups", paced)
         self.print_table("median latency, ms", "p50_ms", paced)
+        self.print_table("99th percentile of the latency, ms", "p99_ms", paced)
         if any(self.mark(*cell) for cell in self.rounds):
             print(f"\n† Less than {100 * RATE_REACHED:.0f} % of the rate was reached.", flush=True)
