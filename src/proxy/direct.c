@@ -52,6 +52,8 @@ enum { READ_TRIES = 3 };
 enum { TOGETHER_BYTES = 16 << 10 };
 /* Of all long replies in one turn. The others go through the worker, and are sent in slices. */
 enum { TURN_LONG_BYTES = 4 << 20 };
+/* Likewise of all slow handlers in one turn, for which the proxy's other clients wait. */
+enum { TURN_SLOW_NS = 1000 * 1000 };
 
 /* Direct reads in progress, which share one snapshot. The arrays have an element for each key. */
 struct read {
@@ -66,9 +68,18 @@ struct read {
 
 static struct read reading;
 
-static struct {
-	uint64_t turn, bytes;
-} long_replies;
+struct turn_account {
+	uint64_t turn, spent;
+};
+
+static struct turn_account long_bytes, slow_ns;
+
+static uint64_t spent_in_turn(struct turn_account *a)
+{
+	if (a->turn != proxy.turns)
+		*a = (struct turn_account){ .turn = proxy.turns };
+	return a->spent;
+}
 
 static void wake_for_samples(struct shard_link *l)
 {
@@ -228,12 +239,9 @@ static inline bool is_snapshot_valid(const struct read *r, const struct keyed_ca
 
 static bool may_copy(const struct answer *a, uint64_t left)
 {
-	if (long_replies.turn != proxy.turns) {
-		long_replies.turn = proxy.turns;
-		long_replies.bytes = 0;
-	}
 	uint64_t bytes = a->out->len + left;
-	if (long_replies.bytes + bytes > TURN_LONG_BYTES || !is_snapshot_valid(&reading, a->call))
+	if (reading.is_transaction || spent_in_turn(&long_bytes) + bytes > TURN_LONG_BYTES ||
+	    !is_snapshot_valid(&reading, a->call))
 		return false;
 	/* Where memory is short, the worker decides who gets it. */
 	return bytes <= a->out->cap ||
@@ -247,6 +255,22 @@ static unsigned find_entries(struct read *r, unsigned db)
 	for (unsigned i = 0; i < n && (proxy.settings.notify_keyspace_events & NOTIFY_MISS); i++)
 		n = r->found[i] == NULL ? i : n;
 	return n;
+}
+
+/* A slow read must be the last of those that are timed together (command_time_share()). */
+static inline bool write_reply(const struct answer *a, bool *ret_was_slow)
+{
+	const struct answer_kind *kind = answer_kind_of(a->call->cmd);
+	if (!kind->is_timed)
+		return kind->write(a);
+	if (spent_in_turn(&slow_ns) >= TURN_SLOW_NS)
+		return false;
+	const uint64_t begin_ns = clock_mono_ns();
+	const bool is_written = kind->write(a);
+	const uint64_t ns = clock_mono_ns() - begin_ns;
+	*ret_was_slow = ns > COMMAND_SHARE_MAX_US * 1000ull;
+	slow_ns.spent += *ret_was_slow ? ns : 0;
+	return is_written;
 }
 
 enum ending { ENDS_FULL, ENDS_ASK, ENDS_TORN };
@@ -270,7 +294,9 @@ static unsigned build_replies(struct read *r, const struct client *c,
 	*ret = ENDS_FULL;
 	/* TTL reads the clock, by which the keys after it may have expired. */
 	const uint64_t found_ms = proxy.now_ms;
-	for (unsigned key = 0; done < n && a->out->len < TOGETHER_BYTES && proxy.now_ms == found_ms;
+	bool was_slow = false;
+	for (unsigned key = 0;
+	     done < n && !was_slow && a->out->len < TOGETHER_BYTES && proxy.now_ms == found_ms;
 	     done++) {
 		const struct keyed_call *call = a->call = &calls[done];
 		const size_t before = a->out->len;
@@ -278,19 +304,18 @@ static unsigned build_replies(struct read *r, const struct client *c,
 		a->argv = call->argv;
 		a->entries = &r->found[key];
 		key += call->key_count;
-		const bool is_built = key <= found && answer_kind_of(call->cmd)->write(a);
+		const bool is_built = key <= found && write_reply(a, &was_slow);
 		const bool is_torn = key <= r->count && !is_snapshot_valid(r, call);
 		if (is_built && !is_torn)
 			continue;
 		*ret = is_torn && a->out->len <= ANSWER_SHORT_BYTES ? ENDS_TORN : ENDS_ASK;
-		long_replies.bytes += a->out->len > ANSWER_SHORT_BYTES ? a->out->len : 0;
+		long_bytes.spent += a->out->len > ANSWER_SHORT_BYTES ? a->out->len : 0;
 		a->out->len = before;
 		break;
 	}
 	if (!r->is_transaction || (done == n && proxy.now_ms == found_ms))
 		return done;
 	*ret = proxy.now_ms != found_ms ? ENDS_TORN : *ret;
-	long_replies.bytes += a->out->len > ANSWER_SHORT_BYTES ? a->out->len : 0;
 	a->out->len = empty_len;
 	return 0;
 }
@@ -348,7 +373,7 @@ static unsigned read_calls(struct client *c, const struct keyed_call *calls, uns
 	    (needs_majority && !strong_confirms_read(c, r->shards, leadership)))
 		done = 0;
 	if (a.out->len > ANSWER_SHORT_BYTES) {
-		long_replies.bytes += a.out->len;
+		long_bytes.spent += a.out->len;
 		proxy_worked(a.out->len);
 	}
 	if (done > 0) {

@@ -9,19 +9,20 @@ import command_table
 from servers import await_event, keys_on
 
 LONG = "x" * 300
+WIDE = "w" * 64  # the longest element of a pack
 ELEMENTS = ["a", "", "7", "07", "-70000", "9223372036854775807", "nothing", LONG]
 MANY = [f"m{i}" for i in range(600)]
 # Key, its encoding, and the command that creates it.
 VALUES = [
     ("int", "int", ["SET", "-12"]), ("empty", "embstr", ["SET", ""]), ("raw", "raw", ["SET", LONG]),
-    ("small hash", "listpack", ["HSET", "a", "7", "7", "a", "", "", "-70000", "1e3"]),
+    ("small hash", "listpack", ["HSET", "a", "7", "7", "a", "", "", "-70000", "1e3", WIDE, WIDE]),
     ("large hash", "hashtable", ["HSET", *(word for name in ELEMENTS[:5] + MANY + [LONG] for word in (name, name + "v"))]),
     ("intset", "intset", ["SADD", 7, -70000, 2**63 - 1]), ("short intset", "intset", ["SADD", 7, -3]),
-    ("small set", "listpack", ["SADD", "a", "7", ""]), ("large set", "hashtable", ["SADD", "a", "7", "", LONG, *MANY]),
-    ("small zset", "listpack", ["ZADD", "1.5", "a", "-inf", "7", "-0", "", "1e17", "07"]),
+    ("small set", "listpack", ["SADD", "a", "7", "", WIDE]), ("large set", "hashtable", ["SADD", "a", "7", "", LONG, *MANY]),
+    ("small zset", "listpack", ["ZADD", "1.5", "a", "-inf", "7", "-0", "", "1e17", "07", 2, WIDE]),
     ("large zset", "skiplist", ["ZADD", "0.1", "a", "inf", "7", "-0", "", "3", LONG]),
     ("small list", "listpack", ["RPUSH", 1, 2, 3]), ("large list", "quicklist", ["RPUSH", *[LONG] * 100]),
-    ("places", "listpack", ["GEOADD", 13.36, 38.11, "a", 15.08, 37.5, "b"]), ("expiring", "embstr", ["SET", "v", "PXAT", 2**45]),
+    ("places", "listpack", ["GEOADD", 13.36, 38.11, "a", 15.08, 37.5, WIDE]), ("expiring", "embstr", ["SET", "v", "PXAT", 2**45]),
     ("stream", "stream", ["XADD", "1-1", "a", "b"]),
 ]
 RANGES = "LRANGE ZRANGE ZREVRANGE ZRANGEBYSCORE ZREVRANGEBYSCORE ZCOUNT".split()
@@ -120,7 +121,7 @@ def test_ranges_equal_the_workers(big_node, count, resp):
 @pytest.mark.parametrize("resp", [2, 3])
 def test_combinations_of_sets_equal_the_workers(big_node, resp):
     wire, rng = big_node.wire(resp), random.Random(resp)
-    numbers, words = [*range(-20, 150), 2**40, -2**63], ["", "07", "1.0", *MANY[:150]]
+    numbers, words = [*range(-20, 150), 2**40, -2**63], ["", "07", "1.0", WIDE, *MANY[:150]]
     keys = [f"set{i}" for i in range(24)]
     for key in keys[:-2]:
         pool = rng.choice([numbers, numbers[:30], numbers[:30] + words[:30], numbers + words])
@@ -131,6 +132,26 @@ def test_combinations_of_sets_equal_the_workers(big_node, resp):
         read = rng.choice([["SINTER", *some], ["SUNION", *some], ["SDIFF", *some], ["ZUNION", len(some), *some, "WITHSCORES"]])
         assert wire.raw_call(*read) == from_worker(wire, read), read
     assert direct_reads(big_node, wire) - before > 200
+
+
+def test_a_handler_in_the_proxy_knows_the_limit_on_strings(big_node):
+    wire = big_node.wire()
+    before = wire("CONFIG", "GET", "proto-max-bulk-len")[1]
+    wire("CONFIG", "SET", "proto-max-bulk-len", "1mb")
+    try:
+        assert wire.raw_call("GETBIT", "k", 8 << 20).startswith(b"-ERR bit offset")
+    finally:
+        wire("CONFIG", "SET", "proto-max-bulk-len", before)
+
+
+def test_a_pipeline_of_slow_handlers_goes_to_the_workers(big_node):
+    """Each read compares some 100,000 members."""
+    wire = big_node.wire()
+    wire("SADD", "a", *range(1000, 1512))
+    wire("ZADD", "b", *(word for member in range(128) for word in (0, member)))
+    before = direct_reads(big_node, wire)
+    assert wire.pipeline([["ZDIFF", 4, "a", "b", "b", "a"]] * 300) == [[]] * 300
+    assert direct_reads(big_node, wire) - before < 150
 
 
 def test_every_direct_read_is_compared():

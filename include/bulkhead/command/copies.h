@@ -11,6 +11,6 @@ struct exec_copy {
 
 /* `x` has the command, its private arguments, the protocol, an empty reply, and a copy for each of
  * its keys. Returns false if the reply is an error, which only a worker may count and send. */
-bool exec_on_copies(struct exec *x, uint64_t now_ms);
+bool exec_on_copies(struct exec *x, uint64_t now_ms, uint64_t string_bytes_max);
 
 #endif

@@ -1,4 +1,4 @@
-/* The handlers get a shard without an arena, which has only the time. */
+/* The handlers get a shard without an arena, which has only the time and the limit on strings. */
 #include "bulkhead/command/copies.h"
 
 #include "bulkhead/base/panic.h"
@@ -27,11 +27,12 @@ static const command_fn reads[COMMAND__COUNT] = {
 };
 /* clang-format on */
 
-bool exec_on_copies(struct exec *x, uint64_t now_ms)
+bool exec_on_copies(struct exec *x, uint64_t now_ms, uint64_t string_bytes_max)
 {
 	static struct shard sh;
 	BH_ASSERT(reads[x->cmd->id] != NULL && x->copy_count > 0);
 	sh.now_ms = now_ms;
+	sh.string_bytes_max = string_bytes_max;
 	x->sh = &sh;
 	x->shards = 1;
 	reads[x->cmd->id](x);

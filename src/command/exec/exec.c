@@ -1,4 +1,4 @@
-/* What handlers share. Worker only; a worker runs one command at a time. */
+/* What handlers share. A process runs one command at a time. */
 #include <errno.h>
 #include <limits.h>
 #include <stdarg.h>

@@ -5,7 +5,6 @@
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/num.h"
-#include "bulkhead/base/panic.h"
 #include "bulkhead/store/arena.h"
 
 enum { TEXTS_PER_BLOCK = 64 };
@@ -19,9 +18,8 @@ struct kept_text_block {
 const uint8_t *kept_text(struct kept_texts *t, const void *bytes, uint64_t len)
 {
 	struct kept_text_block *block = t->blocks;
-	if (arena_shard_of(bytes) < BH_SHARDS_MAX)
+	if (len > NUM_I64_MAX || arena_shard_of(bytes) < BH_SHARDS_MAX)
 		return bytes;
-	BH_ASSERT(len <= NUM_I64_MAX);
 	if (block == NULL || block->used == TEXTS_PER_BLOCK) {
 		block = mem_alloc(sizeof(*block));
 		block->next = t->blocks;

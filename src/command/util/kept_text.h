@@ -1,5 +1,6 @@
-/* Texts that an operation needs until its end. Those in an arena, of whatever shard, stay readable
- * until the end of the transaction; others, which are the digits of numbers, are copied. */
+/* Texts that an operation needs until its end. Those in an arena, of whatever shard, or in a
+ * proxy's copy of a value stay readable until then. Others are the digits of numbers, and are
+ * copied. */
 #ifndef BULKHEAD_COMMAND_UTIL_KEPT_TEXT_H
 #define BULKHEAD_COMMAND_UTIL_KEPT_TEXT_H
 

@@ -319,7 +319,8 @@ static bool answer_by_handler(const struct answer *a)
 			  .copies = copies,
 			  .copy_count = a->call->key_count };
 	buf_clear(&reply);
-	if (!exec_on_copies(&x, proxy.now_ms) || a->out->len + reply.len > ANSWER_SHORT_BYTES)
+	if (!exec_on_copies(&x, proxy.now_ms, proxy.settings.proto_max_bulk_len) ||
+	    a->out->len + reply.len > ANSWER_SHORT_BYTES)
 		return false;
 	buf_append(a->out, reply.data, reply.len);
 	return true;
@@ -327,39 +328,39 @@ static bool answer_by_handler(const struct answer *a)
 
 /* A read with CMD_DIRECT that has no row here is answered by its handler, and is an access. */
 static const struct answer_kind kinds[COMMAND__COUNT] = {
-	[COMMAND_exists] = { answer_exists, false },
-	[COMMAND_get] = { answer_get, true },
-	[COMMAND_hexists] = { answer_hexists, true },
-	[COMMAND_hget] = { answer_hget, true },
-	[COMMAND_hlen] = { answer_hlen, true },
-	[COMMAND_hmget] = { answer_hmget, true },
-	[COMMAND_json_get] = { answer_json_get, true },
-	[COMMAND_lindex] = { range_lindex, true },
-	[COMMAND_llen] = { answer_llen, true },
-	[COMMAND_lrange] = { range_lrange, true },
-	[COMMAND_mget] = { answer_mget, true },
-	[COMMAND_pttl] = { answer_pttl, false },
-	[COMMAND_scard] = { answer_scard, true },
-	[COMMAND_sismember] = { answer_sismember, true },
-	[COMMAND_smismember] = { answer_smismember, true },
-	[COMMAND_strlen] = { answer_strlen, true },
-	[COMMAND_ttl] = { answer_ttl, false },
-	[COMMAND_type] = { answer_type, false },
-	[COMMAND_zcard] = { answer_zcard, true },
-	[COMMAND_zcount] = { range_zcount, true },
-	[COMMAND_zmscore] = { answer_zmscore, true },
-	[COMMAND_zrange] = { range_zrange, true },
-	[COMMAND_zrangebyscore] = { range_zrangebyscore, true },
-	[COMMAND_zrank] = { range_zrank, true },
-	[COMMAND_zrevrange] = { range_zrevrange, true },
-	[COMMAND_zrevrangebyscore] = { range_zrevrangebyscore, true },
-	[COMMAND_zrevrank] = { range_zrevrank, true },
-	[COMMAND_zscore] = { answer_zscore, true },
+	[COMMAND_exists] = { answer_exists, .is_access = false },
+	[COMMAND_get] = { answer_get, .is_access = true },
+	[COMMAND_hexists] = { answer_hexists, .is_access = true },
+	[COMMAND_hget] = { answer_hget, .is_access = true },
+	[COMMAND_hlen] = { answer_hlen, .is_access = true },
+	[COMMAND_hmget] = { answer_hmget, .is_access = true },
+	[COMMAND_json_get] = { answer_json_get, .is_access = true },
+	[COMMAND_lindex] = { range_lindex, .is_access = true },
+	[COMMAND_llen] = { answer_llen, .is_access = true },
+	[COMMAND_lrange] = { range_lrange, .is_access = true },
+	[COMMAND_mget] = { answer_mget, .is_access = true },
+	[COMMAND_pttl] = { answer_pttl, .is_access = false },
+	[COMMAND_scard] = { answer_scard, .is_access = true },
+	[COMMAND_sismember] = { answer_sismember, .is_access = true },
+	[COMMAND_smismember] = { answer_smismember, .is_access = true },
+	[COMMAND_strlen] = { answer_strlen, .is_access = true },
+	[COMMAND_ttl] = { answer_ttl, .is_access = false },
+	[COMMAND_type] = { answer_type, .is_access = false },
+	[COMMAND_zcard] = { answer_zcard, .is_access = true },
+	[COMMAND_zcount] = { range_zcount, .is_access = true },
+	[COMMAND_zmscore] = { answer_zmscore, .is_access = true },
+	[COMMAND_zrange] = { range_zrange, .is_access = true },
+	[COMMAND_zrangebyscore] = { range_zrangebyscore, .is_access = true },
+	[COMMAND_zrank] = { range_zrank, .is_access = true },
+	[COMMAND_zrevrange] = { range_zrevrange, .is_access = true },
+	[COMMAND_zrevrangebyscore] = { range_zrevrangebyscore, .is_access = true },
+	[COMMAND_zrevrank] = { range_zrevrank, .is_access = true },
+	[COMMAND_zscore] = { answer_zscore, .is_access = true },
 };
 
 const struct answer_kind *answer_kind_of(const struct command *cmd)
 {
-	static const struct answer_kind by_handler = { answer_by_handler, true };
+	static const struct answer_kind by_handler = { answer_by_handler, true, true };
 	if (kinds[cmd->id].write)
 		return &kinds[cmd->id];
 	return (cmd->flags & CMD_DIRECT) && (cmd->flags & CMD_READONLY) ? &by_handler : NULL;

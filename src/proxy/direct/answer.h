@@ -24,6 +24,7 @@ struct answer_kind {
 	 * command to the worker, which also words all errors. */
 	bool (*write)(const struct answer *a);
 	bool is_access; /* for LRU and LFU */
+	bool is_timed;  /* it can be slow, although its reply is short */
 };
 
 /* Returns NULL if the command is no direct read. */

@@ -1,4 +1,4 @@
-/* Hashes whatever their encoding: reading them, and when one becomes another. Worker only.
+/* Hashes whatever their encoding: reading them, and when one becomes another.
  *
  * A hash begins as a pack. It becomes a table with the first text or the first field over the
  * limits, and triples with the first field that expires; never back, as in Redis. */

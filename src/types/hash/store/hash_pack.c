@@ -1,4 +1,4 @@
-/* Hashes in one pack: pairs, or triples with an expiry. Worker only.
+/* Hashes in one pack: pairs, or triples with an expiry.
  *
  * Triples lie by rising expiry, so the first tells when the hash has to be looked at next. */
 #include "types/hash/store/hash-local.h"

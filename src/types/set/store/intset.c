@@ -1,4 +1,4 @@
-/* Sets of integers: one sorted block. Worker only; changing runs in the open transaction.
+/* Sets of integers: one sorted block. Changing runs in the worker's open transaction.
  *
  * The coding is chosen whenever the set moves to another block. It has a base if that is shorter:
  * 50 times within one day take 4 bytes each as milliseconds, not 8. A new base lies in the middle,

@@ -1,4 +1,4 @@
-/* Looking into sets of any encoding. Worker only; changes nothing. */
+/* Looking into sets of any encoding. Changes nothing. */
 #include "types/set/store/set-local.h"
 
 #include "bulkhead/base/hash.h"

@@ -1,4 +1,4 @@
-/* Sorted sets: finding members by bytes, rank, score, and walking. Worker only. */
+/* Sorted sets: finding members by bytes, rank, score, and walking. */
 #include "types/zset/store/zset-local.h"
 
 #include <math.h>
