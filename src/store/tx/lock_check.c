@@ -61,7 +61,7 @@ static bool own_entry(void *item, void *arg)
 {
 	const struct entry *e = item;
 	struct lock_check *c = arg;
-	struct value_check check = { c->sh, c, own_value_block };
+	struct value_check check = { .sh = c->sh, .audit = c, .claim = own_value_block };
 	const char *why = NULL;
 	if (!own_block(e, sizeof(*e), c))
 		return false;
