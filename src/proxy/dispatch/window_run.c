@@ -7,6 +7,7 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/cluster_mode.h"
+#include "bulkhead/base/panic.h"
 #include "bulkhead/command/arg.h"
 #include "acl/users.h"
 #include "budget.h"
@@ -84,6 +85,7 @@ static inline bool passes_alone(struct client *c, const struct keyed_call *call,
 /* The last read takes what is left of the time, since a long reply ends direct_read(). */
 static void count_reads(const struct client *c, const struct keyed_call *calls, unsigned n)
 {
+	BH_ASSERT(n > 0);
 	const uint64_t now_ns = clock_mono_ns(),
 		       share_ns = command_time_share(now_ns - dispatch_lap_ns, n);
 	const struct keyed_call *last = &calls[n - 1];
