@@ -48,7 +48,7 @@ UNIT_TESTS = \
 	tests/unit/test_proxy_output \
 	tests/unit/test_proxy_relay \
 	tests/unit/test_proxy_slowlog \
-	tests/unit/test_proxy_spinner \
+	tests/unit/test_net_spinner \
 	tests/unit/test_rdb_file \
 	tests/unit/test_rdb_ziplist \
 	tests/unit/test_replica \
@@ -161,8 +161,7 @@ tests_unit_test_proxy_output_CPPFLAGS = $(PROXY_CPPFLAGS)
 tests_unit_test_proxy_output_LDADD = $(PROXY_LIBS) $(LDADD)
 tests_unit_test_proxy_relay_CPPFLAGS = $(PROXY_CPPFLAGS)
 tests_unit_test_proxy_relay_LDADD = $(PROXY_LIBS) $(LDADD)
-tests_unit_test_proxy_spinner_CPPFLAGS = $(PROXY_CPPFLAGS)
-tests_unit_test_proxy_spinner_LDADD = $(PROXY_LIBS) $(LDADD)
+tests_unit_test_net_spinner_LDADD = src/net/libnet.a $(LDADD)
 tests_unit_test_proxy_slowlog_CPPFLAGS = $(PROXY_CPPFLAGS)
 tests_unit_test_proxy_slowlog_LDADD = $(PROXY_LIBS) $(LDADD)
 tests_unit_test_supervisor_advice_CPPFLAGS = $(SUPERVISOR_CPPFLAGS)
@@ -646,6 +645,7 @@ EXTRA_DIST += \
 	tests/model/group.pml \
 	tests/model/passing.pml \
 	tests/model/peek.pml \
+	tests/model/watch.pml \
 	tests/model/pipeline.pml \
 	tests/model/search.pml \
 	tests/model/searchd.pml \
@@ -905,6 +905,7 @@ EXTRA_DIST += \
 	tests/process/test_settings_variables.py \
 	tests/process/test_redis_files.py \
 	tests/process/test_restart.py \
+	tests/process/test_early_watch.py \
 	tests/process/test_runs.py \
 	tests/process/test_s3_credentials.py \
 	tests/process/test_sandbox.py \

@@ -3,4 +3,5 @@ noinst_LIBRARIES += src/net/libnet.a
 src_net_libnet_a_SOURCES = \
 	src/net/linger.c \
 	src/net/loop.c \
+	src/net/spinner.c \
 	src/net/ticker.c

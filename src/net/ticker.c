@@ -17,7 +17,7 @@ static void on_timer(struct ev_loop *loop, struct ev_timer *timer, int events)
 	t->tick(t->arg);
 }
 
-/* Runs before all other callbacks, and in place of on_timer(): ev_timer_again() drops its event. */
+/* Runs before ordinary callbacks, and in place of on_timer(): ev_timer_again() drops its event. */
 static void on_waking(struct ev_loop *loop, struct ev_check *check, int events)
 {
 	(void)events;
@@ -34,7 +34,7 @@ void ticker_start(struct ticker *t, unsigned hz)
 	if (t->timer.data == NULL) {
 		ev_init(&t->timer, on_timer);
 		ev_check_init(&t->waking, on_waking);
-		ev_set_priority(&t->waking, EV_MAXPRI);
+		ev_set_priority(&t->waking, EV_MAXPRI - 1);
 		t->timer.data = t->waking.data = t;
 	}
 	t->timer.repeat = 1.0 / hz;

@@ -455,15 +455,16 @@ static bool others_listen(const struct shard_link *l, enum channel_kind kind)
 	return !arena_read_listeners(&l->view, kind, &links) || (links & ~own) != 0;
 }
 
-static bool publish(struct client *c, enum channel_kind kind, const struct arg *argv)
+static bool publish(struct client *c, const struct keyed_call *call)
 {
-	struct key channel;
-	key_init(&channel, argv[1].ptr, argv[1].len);
-	unsigned s = partition_shard(channel.partition, proxy.shard_count);
+	const enum channel_kind kind =
+		call->cmd->id == COMMAND_spublish ? CHANNEL_SHARD : CHANNEL_EXACT;
+	const struct arg *argv = call->argv;
+	const unsigned s = call->keys->shard;
 	struct shard_link *l = &proxy.shards[s];
 	if (cluster_mode(&proxy.settings).is_member || l->page->feed.id != 0)
 		return false; /* peers and Redis replicas get it from the worker */
-	if (audience_is_changing(s) || queued_has(QUEUED_WRITE, s, &channel))
+	if (audience_is_changing(s) || queued_has(QUEUED_WRITE, s, &call->keys->key))
 		return false;
 	if (c->first || l->state != SHARD_UP || argv[1].len + argv[2].len > MESSAGE_MAX ||
 	    !knows_all_listeners(l) || others_listen(l, kind) ||
@@ -476,14 +477,19 @@ static bool publish(struct client *c, enum channel_kind kind, const struct arg *
 	return true;
 }
 
+unsigned direct_publish(struct client *c, const struct keyed_call *calls, unsigned n)
+{
+	unsigned done = 0;
+	while (done < n && publish(c, &calls[done]))
+		done++;
+	return done;
+}
+
 bool direct_run(struct client *c, const struct command *cmd, uint32_t argc, const struct arg *argv)
 {
-	switch (cmd->id) {
-	case COMMAND_publish:
-		return publish(c, CHANNEL_EXACT, argv);
-	case COMMAND_spublish:
-		return publish(c, CHANNEL_SHARD, argv);
-	default:
+	struct read_lookup channel;
+	if (cmd->where != RUN_CHANNEL)
 		return read_alone(c, cmd, argc, argv);
-	}
+	route_locate(&channel, &argv[1]);
+	return publish(c, &(struct keyed_call){ cmd, argv, argc, 1, &channel, false });
 }

@@ -13,6 +13,8 @@ bool direct_may_read(const struct client *c);
 unsigned direct_read(struct client *c, const struct keyed_call *calls, unsigned n);
 /* Or answers MULTI, all of these reads and EXEC. Returns false if it has answered nothing. */
 bool direct_read_transaction(struct client *c, const struct keyed_call *calls, unsigned n);
+/* Gives the first of these n > 0 messages to their subscribers, and returns how many. */
+unsigned direct_publish(struct client *c, const struct keyed_call *calls, unsigned n);
 /* A coordinator reads other shards' keys without their workers too. Reports the command's keys that
  * are not its coordinator's as used, if eviction depends on that. */
 void direct_sample_foreign(const struct client *c, const struct command *cmd, uint32_t argc,

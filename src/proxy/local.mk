@@ -20,7 +20,6 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/client/handshaker.c \
 	src/proxy/client/hangups.c \
 	src/proxy/client/listeners.c \
-	src/proxy/client/spinner.c \
 	src/proxy/commands/acl_commands.c \
 	src/proxy/commands/arguments.c \
 	src/proxy/commands/auth.c \
@@ -83,6 +82,7 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/multi/transaction_reply.c \
 	src/proxy/multi/transaction_request.c \
 	src/proxy/multi/transaction_search.c \
+	src/proxy/multi/transaction_watch.c \
 	src/proxy/multi/transaction_whole.c \
 	src/proxy/persist/export.c \
 	src/proxy/persist/migrate.c \

@@ -307,6 +307,7 @@ struct client {
 		uint64_t bytes;     /* that they take in the workers */
 		uint64_t key_bytes; /* of each key of the last WATCH, on average */
 		bool has_failed;    /* a WATCH was refused, so EXEC must not run */
+		uint8_t times;      /* it has sent WATCH; saturates */
 		uintptr_t ended;    /* how often it has stopped to */
 		struct watch_hold *hold; /* NULL, unless a request that may be retried uses them */
 	} watch;

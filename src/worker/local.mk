@@ -66,6 +66,7 @@ src_worker_libworker_a_SOURCES = \
 	src/worker/request/serve.c \
 	src/worker/request/steps.c \
 	src/worker/reshard.c \
+	src/worker/rest.c \
 	src/worker/scheduling.c \
 	src/worker/stop.c \
 	src/worker/successor.c \

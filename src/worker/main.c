@@ -33,7 +33,6 @@
 #include "bulkhead/store/digest.h"
 #include "attach.h"
 #include "blocking/departed.h"
-#include "causal_state.h"
 #include "checkpoint/saver.h"
 #include "hooks.h"
 #include "life.h"
@@ -46,6 +45,7 @@
 #include "request/placed.h"
 #include "request/script.h"
 #include "reshard.h"
+#include "rest.h"
 #include "scheduling.h"
 #include "stop.h"
 #include "successor.h"
@@ -131,6 +131,7 @@ static void start(struct worker *w)
 	const bool has_lost_part = worker_take_over(w);
 	spill_file_end_rollback(w);
 	w->was_started = true;
+	rest_start(w);
 	departed_start(w);
 	mem_keep_freed(); /* from here on, the timer returns what is idle */
 	upkeep_start(w);
@@ -165,12 +166,8 @@ static void rest(struct worker *w)
 			nanosleep(&(struct timespec){ .tv_nsec = BLOCKED_SLEEP_NS }, NULL);
 		return;
 	}
-	if (log_nap(w))
-		return;
-	sleep_word_begin(&w->page->sleep);
-	if (!links_have_work(w) && !log_has_news(w) && !saver_has_news(w) && !causal_has_work(w))
-		ticker_sleep(&w->ticker);
-	sleep_word_end(&w->page->sleep);
+	if (!log_nap(w))
+		rest_wait(w);
 }
 
 static void run(struct worker *w)
@@ -184,6 +181,7 @@ static void run(struct worker *w)
 			continue;
 		}
 		ticker_note_work(&w->ticker);
+		rest_end(w);
 		if (!reshard_is_starting(w))
 			upkeep_busy_step(w);
 		(void)saver_turn(w);

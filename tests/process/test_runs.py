@@ -169,3 +169,41 @@ def test_a_whole_transaction_whose_table_needs_the_slab(make_cluster, fault_prog
     """In these programs, an argument of 64 bytes is already too long for the ring."""
     wire = connect_one(make_cluster(shards=1, programs=fault_programs))
     assert wire.pipeline([("MULTI",), *INCREMENTS, ("EXEC",)])[-1] == list(range(1, 11))
+
+
+COUNT = "redis.call('INCR', KEYS[1]) if ARGV[1] == 'fail' then error('no') end while ARGV[1] == 'loop' do end return redis.call('GET', KEYS[1])"
+
+
+def start_with_script(make_cluster, **settings):
+    """Returns a node with two shards, and a function that makes calls of a proved script on shard 0."""
+    node = make_cluster(shards=2, **logged(), **settings)
+    wire, (key,) = connect_one(node), node.keys_on(0, 1)
+    sha = call(wire, "SCRIPT", "LOAD", COUNT)
+    assert call(wire, "EVALSHA", sha, 1, key, "") == b"1"
+    return node, lambda *modes: [("EVALSHA", sha, 1, key, mode) for mode in modes]
+
+
+def test_calls_of_one_script_share_a_frame_and_fail_alone(make_cluster):
+    def written(**settings):
+        node, calls = start_with_script(make_cluster, **settings)
+        replies = codes(together(node, calls(*[""] * 10, "fail", *[""] * 9))[0])
+        assert replies == [b"%d" % n if n != 12 else "ERR" for n in range(2, 22)]
+        node.stop()
+        return sum(len(path.read_bytes().rstrip(b"\0")) for path in segments(node, 0))
+
+    assert written() < written(**ALONE)
+
+
+@pytest.mark.real_time("cpu")
+def test_an_endless_script_leaves_its_run(make_cluster):
+    """The calls before it are answered, and SCRIPT KILL undoes only that one."""
+    node, calls = start_with_script(make_cluster, busy_reply_threshold=100)
+    node.expect_errors("has been running")
+    wire, admin = connect_one(node), connect_one(node)
+    with stopped(node, "worker", 0):
+        pipeline(wire, *calls("", "", "", "", "loop", ""))
+        for _ in range(3):
+            call(admin, "PING")
+    assert [wire.read() for _ in range(4)] == [b"2", b"3", b"4", b"5"]
+    await_event("the script is killed", lambda: call(admin, "SCRIPT", "KILL") == "OK")
+    assert codes([wire.read(), wire.read()]) == ["ERR", b"6"]

@@ -137,7 +137,7 @@ START_TEST(test_refresh_does_not_abort_watch)
 	const struct watcher_id id = { .client = 1 };
 	for (const struct shape *s = shapes; s < shapes + SHAPES; s++) {
 		open_shard(s, true);
-		ck_assert(watch_add(&h.sh, &id, 0, &key));
+		ck_assert(watch_add(&h.sh, &id, 0, &key, h.sh.now_ms));
 		write_element(s, 0);
 		/* HSET counts as a change even if the value is the same. */
 		ck_assert_int_eq(watch_look(&h.sh, &id), entry_type(entry()) == TYPE_HASH ? -1 : 1);

@@ -26,7 +26,10 @@
 /* Consumer's side, in a segment that the consumer writes; alone on its cache line. */
 struct sleep_word {
 	_Alignas(64) _Atomic uint32_t epoch;
-	uint32_t pad[15];
+	/* A worker's generation plus 1, while it is certain to run its rings' quiet requests before
+	 * it changes any key. Otherwise 0 (PROTOCOLS 3, "WATCH"). */
+	_Atomic uint32_t resting;
+	uint32_t pad[14];
 };
 _Static_assert(sizeof(struct sleep_word) == 64, "one cache line");
 

@@ -18,8 +18,16 @@ struct watcher_id {
 	uint32_t slot, generation; /* of its proxy */
 };
 
-/* Watches the key; false if it did so before. */
-bool watch_add(struct shard *sh, const struct watcher_id *id, unsigned db, const struct key *k);
+/* In place of the watcher, in a WATCH that its proxy may answer before the worker runs it. */
+struct early_watch {
+	struct watcher_id id;
+	uint64_t at_ms;      /* the proxy's clock */
+	uint64_t generation; /* of the worker that was resting */
+};
+
+/* Watches the key, which has not been written since `since_ms`. False if it did so before. */
+bool watch_add(struct shard *sh, const struct watcher_id *id, unsigned db, const struct key *k,
+	       uint64_t since_ms);
 /* The same for a MIGRATE, which must be alone with its keys: false if another one has claimed this
  * key. Any other command may change it. */
 bool watch_claim(struct shard *sh, const struct watcher_id *id, unsigned db, const struct key *k,

@@ -42,20 +42,25 @@ static bool watch_elsewhere(struct exec *x, uint32_t index, const struct key *k)
 /* Answers how many keys it did not watch before. */
 void run_shard_watch(struct exec *x)
 {
-	struct watcher_id id;
+	const uint32_t generation = x->sh->page->generation;
+	struct early_watch w = { .at_ms = x->sh->now_ms, .generation = generation };
 	int64_t added = 0;
-	if (!watch_read_id(x, &id))
+	if (x->argv[1].len == sizeof(w))
+		memcpy(&w, x->argv[1].ptr, sizeof(w));
+	else if (!watch_read_id(x, &w.id))
 		return;
-	if (!has_room(x, &id)) {
+	if (!has_room(x, &w.id)) {
 		exec_error(x, ERR_OOM_NODE);
 		return;
 	}
-	x->ends_run = watch_is_committed(x->sh, &id);
-	for (uint32_t i = 2; i < x->argc && !x->is_aborted; i++) {
+	x->ends_run = watch_is_committed(x->sh, &w.id);
+	/* The key may have changed since an earlier worker rested. Without a watch, EXEC fails. */
+	for (uint32_t i = 2; i < x->argc && !x->is_aborted && w.generation == generation; i++) {
 		struct key k;
 		exec_key(x, i, &k);
-		added += !x->home || exec_is_own(x, &k) ? watch_add(x->sh, &id, x->db, &k)
-							: watch_elsewhere(x, i, &k);
+		added += !x->home || exec_is_own(x, &k)
+				 ? watch_add(x->sh, &w.id, x->db, &k, w.at_ms)
+				 : watch_elsewhere(x, i, &k);
 	}
 	if (!x->is_aborted)
 		resp_write_int(x->reply, added);

@@ -1,17 +1,31 @@
 #include "dispatch/window.h"
 
+#include "bulkhead/base/num.h"
 #include "bulkhead/base/short.h"
 #include "bulkhead/command/transaction.h"
 #include "direct.h"
 #include "direct/answer.h"
 #include "routing/single.h"
 
-enum kind { KIND_UNKNOWN, KIND_OTHER, KIND_KEYS, KIND_CHANNEL, KIND_MULTI, KIND_EXEC };
+enum kind {
+	KIND_UNKNOWN,
+	KIND_OTHER,
+	KIND_KEYS,
+	KIND_CHANNEL,
+	KIND_SCRIPT,
+	KIND_WATCH,
+	KIND_MULTI,
+	KIND_EXEC,
+};
 
 static enum kind find_kind(const struct command *cmd)
 {
 	if (cmd->id == COMMAND_multi || cmd->id == COMMAND_exec)
 		return cmd->id == COMMAND_multi ? KIND_MULTI : KIND_EXEC;
+	if (cmd->id == COMMAND_watch)
+		return KIND_WATCH;
+	if (cmd->traits & (TRAIT_SCRIPT_TEXT | TRAIT_SCRIPT_SHA))
+		return KIND_SCRIPT;
 	if ((cmd->traits & ~(uint32_t)TRAITS_OF_BATCHES) != 0 || cmd->parent >= 0 ||
 	    (cmd->flags & (CMD_BARRIER | CMD_ADMIN | CMD_NO_AUTH | CMD_NO_MULTI)))
 		return KIND_OTHER;
@@ -91,6 +105,30 @@ static inline __attribute__((always_inline)) bool hash_keys(const struct window 
 	return true;
 }
 
+/* The same for the keys that a script declares, of which there must be one. */
+static bool hash_script_keys(const struct window *w, struct cursor *s, struct keyed_call *call)
+{
+	const struct arg *number = &call->argv[2];
+	int64_t count;
+	if (!num_parse_i64((const char *)number->ptr, number->len, &count) || count < 1 ||
+	    count > call->argc - 3 || count > w->keys + KEYED_KEYS_MAX - s->key)
+		return false;
+	for (; call->key_count < count; call->key_count++) {
+		route_locate(s->key, &call->argv[3 + call->key_count]);
+		if (s->key++->shard != call->keys->shard)
+			return false;
+	}
+	return true;
+}
+
+static inline __attribute__((always_inline)) bool take(const struct window *w, struct cursor *s,
+						       struct keyed_call *call, enum kind kind)
+{
+	if (kind == KIND_KEYS || kind == KIND_CHANNEL || (kind == KIND_WATCH && call->argc == 2))
+		return hash_keys(w, s, call);
+	return kind == KIND_SCRIPT && hash_script_keys(w, s, call);
+}
+
 /* After MULTI. Returns the number of its commands, or 0 unless all are there, and they are direct
  * reads or need one shard. */
 static unsigned fill_transaction(struct window *w, struct cursor s)
@@ -122,7 +160,7 @@ void window_fill(struct window *w, const struct client *c, unsigned most)
 	w->has_message = false;
 	for (; n < most && s.at < c->in.len; n++) {
 		kind = parse(w, &s, &w->calls[n]);
-		if ((kind != KIND_KEYS && kind != KIND_CHANNEL) || !hash_keys(w, &s, &w->calls[n]))
+		if (!take(w, &s, &w->calls[n], kind))
 			break;
 		w->has_message |= kind == KIND_CHANNEL;
 		w->ends[n] = s.at;

@@ -24,6 +24,7 @@
 #include "report/hotkeys.h"
 #include "routing/group.h"
 #include "routing/queued.h"
+#include "routing/scripts.h"
 #include "routing/shards.h"
 #include "routing/single.h"
 #include "routing/throttle.h"
@@ -38,11 +39,12 @@ static bool is_client_plain(const struct client *c)
 {
 	const uint32_t harmless = CLIENT_DIRTY | CLIENT_HOLDS_OUTPUT | CLIENT_NO_EVICT |
 				  CLIENT_NO_TOUCH | CLIENT_RESTRICTED | CLIENT_TRACKS |
-				  CLIENT_IS_TARGET | CLIENT_READS_REPLICAS | CLIENT_CAPA_REDIRECT;
+				  CLIENT_IS_TARGET | CLIENT_READS_REPLICAS | CLIENT_CAPA_REDIRECT |
+				  CLIENT_IN_SCRIPT | CLIENT_NAMES_SCRIPT;
 	return (c->flags & ~harmless) == CLIENT_AUTHENTICATED && !c->transaction && !c->answering &&
 	       !c->move && !c->suspended && !c->is_sentinel && !c->is_unreachable &&
 	       !c->speculation.is_active && c->user != &loader_user && !group_has(c) &&
-	       !pubsub_is_on(c);
+	       !pubsub_is_on(c) && !((c->flags & CLIENT_IN_SCRIPT) && scripts_busy(c->busy_shards));
 }
 
 /* The same for the node. */
@@ -72,7 +74,7 @@ static inline bool passes_alone(struct client *c, const struct keyed_call *call,
 	if (((c->flags & CLIENT_RESTRICTED) && !users_allow(c, cmd, argc, argv)) ||
 	    (!is_open && dispatch_admit(c, cmd, argc, argv) != ADMIT_RUN))
 		return false;
-	if ((cmd->flags & CMD_WRITE) &&
+	if ((cmd->flags & (CMD_WRITE | CMD_SCRIPT)) &&
 	    (throttle_refuses(c, cmd, argc, argv) || throttle_limits_pipeline(c, cmd) ||
 	     budget_awaits_release(cmd->flags)))
 		return false;
@@ -83,7 +85,7 @@ static inline bool passes_alone(struct client *c, const struct keyed_call *call,
 }
 
 /* The last read takes what is left of the time, since a long reply ends direct_read(). */
-static void count_reads(const struct client *c, const struct keyed_call *calls, unsigned n)
+static void count_answered(const struct client *c, const struct keyed_call *calls, unsigned n)
 {
 	BH_ASSERT(n > 0);
 	const uint64_t now_ns = clock_mono_ns(),
@@ -98,33 +100,67 @@ static void count_reads(const struct client *c, const struct keyed_call *calls, 
 	dispatch_ran_until(c, last->cmd, last->argc, last->argv, false, now_ns);
 }
 
-/* Answers the reads with which the window begins, and returns how many. Sets *ret_has_missed if the
- * first one has to go to its worker. */
-static unsigned read_window(struct client *c, const struct window *w, bool is_open,
-			    bool *ret_has_missed)
+static bool is_message(const struct keyed_call *call)
 {
+	return call->cmd->where == RUN_CHANNEL;
+}
+
+/* Returns how many of the calls are of the first one's sort, direct reads or messages. */
+static unsigned count_direct(struct client *c, const struct keyed_call *calls, unsigned most,
+			     bool is_open)
+{
+	const bool are_messages = is_message(calls);
 	unsigned n = 0;
-	if (!direct_may_read(c))
-		return 0;
-	while (n < w->count && answer_kind_of(w->calls[n].cmd) != NULL &&
-	       passes_alone(c, &w->calls[n], is_open))
+	while (n < most &&
+	       (are_messages ? is_message(&calls[n]) : !!answer_kind_of(calls[n].cmd)) &&
+	       passes_alone(c, &calls[n], is_open))
 		n++;
-	if (n == 0)
-		return 0;
-	if (dispatch_lap_ns == 0)
-		dispatch_lap_ns = clock_mono_ns();
-	n = direct_read(c, w->calls, n);
-	if (n > 0)
-		count_reads(c, w->calls, n);
-	*ret_has_missed = n == 0;
 	return n;
 }
 
-/* A lone message may need no worker (direct.c), and one must not overtake another shard's. */
+/* Answers the reads and messages with which the window begins, and returns how many. Sets
+ * *ret_has_missed if the next one has to go to its worker. */
+static unsigned answer_window(struct client *c, const struct window *w, bool is_open,
+			      bool *ret_has_missed)
+{
+	unsigned n = 0, done = 0, wanted = 0;
+	while (n < w->count && done == wanted && direct_may_read(c) &&
+	       (n == 0 || c->last_reply_bytes < LONG_REPLY_BYTES)) {
+		const struct keyed_call *calls = &w->calls[n];
+		wanted = count_direct(c, calls, w->count - n, is_open);
+		if (wanted == 0)
+			break;
+		if (dispatch_lap_ns == 0)
+			dispatch_lap_ns = clock_mono_ns();
+		done = is_message(calls) ? direct_publish(c, calls, wanted)
+					 : direct_read(c, calls, wanted);
+		if (done > 0)
+			count_answered(c, calls, done);
+		*ret_has_missed = done == 0;
+		n += done;
+	}
+	return n;
+}
+
+/* A message must not overtake another shard's. */
 static bool may_send_message(const struct client *c, const struct keyed_call *call)
 {
-	return c->first && !message_order_must_wait(c, 1ull << call->keys->shard) &&
+	return !(c->first && message_order_must_wait(c, 1ull << call->keys->shard)) &&
 	       !cluster_mode(&proxy.settings).merges_causally;
+}
+
+static inline bool send_call(struct route_sender *s, struct client *c, const struct window *w,
+			     unsigned n)
+{
+	const struct keyed_call *call = &w->calls[n];
+	if (call->cmd->where == RUN_SCRIPT)
+		return route_plain_script(s, c, call);
+	if (call->cmd->id == COMMAND_watch)
+		return transaction_send_watch(s, c, call, w->ends[n] == c->in.len);
+	if ((is_message(call) && !may_send_message(c, call)) || !route_plain(s, c, call))
+		return false;
+	c->message_shards |= (uint64_t)is_message(call) << call->keys->shard;
+	return true;
 }
 
 /* Sends the commands from `n` on, and returns the first that it has not. With a request in flight,
@@ -137,17 +173,10 @@ static unsigned send_window(struct client *c, const struct window *w, unsigned n
 	const unsigned end = is_costly ? MIN(n + 1, w->count) : w->count;
 	struct route_sender sender;
 	dispatch_lap_ns = 0;
-	if (w->has_message)
-		audience_flush();
 	route_begin(&sender, c);
-	for (; n < end; n++) {
-		const struct keyed_call *call = &w->calls[n];
-		const bool is_message = call->cmd->where == RUN_CHANNEL;
-		if (call->is_spread || (is_message && !may_send_message(c, call)) ||
-		    !passes_alone(c, call, is_open) || !route_plain(&sender, c, call))
-			break;
-		c->message_shards |= (uint64_t)is_message << call->keys->shard;
-	}
+	while (n < end && !w->calls[n].is_spread && passes_alone(c, &w->calls[n], is_open) &&
+	       send_call(&sender, c, w, n))
+		n++;
 	return n;
 }
 
@@ -166,7 +195,7 @@ static bool read_transaction(struct client *c, const struct window *w)
 		dispatch_lap_ns = clock_mono_ns();
 	if (!direct_read_transaction(c, w->calls, w->count))
 		return false;
-	count_reads(c, w->calls, w->count);
+	count_answered(c, w->calls, w->count);
 	stats_count_calls(&command_table[COMMAND_multi], 0, 1);
 	stats_count_calls(&command_table[COMMAND_exec], 0, 1);
 	return true;
@@ -214,12 +243,16 @@ unsigned dispatch_window(struct client *c, unsigned most)
 	const bool is_open = admit_is_open();
 	if (w.is_transaction)
 		return is_open ? run_transaction(c, &w) : 0;
-	unsigned n = read_window(c, &w, is_open, &has_missed);
-	if (n == 0 || (n < w.count && answer_kind_of(w.calls[n].cmd) == NULL))
+	if (w.has_message)
+		audience_flush();
+	const unsigned answered = answer_window(c, &w, is_open, &has_missed);
+	unsigned n = answered;
+	if (n < w.count && (n == 0 || has_missed || !(w.calls[n].cmd->flags & CMD_DIRECT)))
 		n = send_window(c, &w, n, is_open);
 	if (n == 0)
 		return 0;
-	proxy_stats()->direct_read_misses += has_missed;
+	proxy_stats()->direct_read_misses +=
+		has_missed && n > answered && !is_message(&w.calls[answered]);
 	proxy_stats()->requests += n;
 	c->last_command = w.calls[n - 1].cmd;
 	c->total_commands += n;

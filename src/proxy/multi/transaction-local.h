@@ -132,6 +132,8 @@ void transaction_keep_mode(const struct client *c, struct transaction *t,
 /* Returns the flags of the shards' commands together. */
 uint32_t transaction_flags_of(const struct transaction *t);
 struct watcher_id transaction_watcher_of(const struct client *c);
+/* Keeps c's watcher on its shards until c's last request, which may be retried, has ended. */
+void transaction_hold_watcher(struct client *c);
 
 /* Counts a queued command for which the shards count an internal one, which INFO does not show. */
 void transaction_count_substitute(const struct command *cmd);

@@ -95,6 +95,11 @@ bool transaction_send_whole(struct client *c, const struct keyed_call *calls, un
 void transaction_write_queued(struct buf *out, unsigned count);
 /* WATCH: asks the shards of the keys. */
 enum dispatch_result transaction_watch(struct client *c, uint32_t argc, const struct arg *argv);
+/* The same for a WATCH of one key in a window. Returns false if it has to wait or is refused. If no
+ * input follows it, the proxy may answer it without waking the worker. */
+struct route_sender;
+bool transaction_send_watch(struct route_sender *s, struct client *c, const struct keyed_call *call,
+			    bool is_alone);
 /* c watches nothing any more. */
 void transaction_unwatch(struct client *c);
 /* Who watches, as shards know it. The client's id, or another number that is no client's. */

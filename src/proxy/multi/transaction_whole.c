@@ -58,7 +58,7 @@ bool transaction_send_whole(struct client *c, const struct keyed_call *calls, un
 		return false;
 	transaction_write_queued(client_reply(c), count);
 	client_reply_end(c);
-	route_write(&sender, c, cmd, shard, argc, argv, bytes);
+	route_write(&sender, c, cmd, shard, argc, argv, bytes, false);
 	c->last->has_write = (t.head.flags & CMD_WRITE) != 0;
 	for (unsigned i = 0; i < count; i++)
 		route_note_writes(&calls[i]);

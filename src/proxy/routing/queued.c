@@ -143,6 +143,13 @@ bool queued_note_key(const struct command *cmd, unsigned shard, const struct key
 	return true;
 }
 
+void queued_note_script(unsigned shard, const struct key *key)
+{
+	mark_in_ring(&marks[shard].latest, shard);
+	mark_in_ring(&marks[shard].partitions[key->partition], shard);
+	queued_note_unnamed(shard);
+}
+
 void queued_note_unnamed(unsigned shard)
 {
 	mark_in_ring(&marks[shard].unnamed, shard);

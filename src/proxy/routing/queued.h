@@ -19,6 +19,8 @@ void queued_reset(void);
 /* Records the write to one key that has just been put into the shard's ring. Returns true if it
  * may also write keys that it does not name. */
 bool queued_note_key(const struct command *cmd, unsigned shard, const struct key *key);
+/* The same for a declared key of a script that may write. */
+void queued_note_script(unsigned shard, const struct key *key);
 /* For any other request: collects what each of its commands writes. An admit_visit_fn. */
 void queued_collect(const struct command *cmd, uint32_t argc, const struct arg *argv, void *unused);
 /* Records what was collected as written by a request to `shards`, which is in their rings or in the

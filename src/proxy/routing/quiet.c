@@ -61,6 +61,28 @@ void quiet_confirm(unsigned shard, uint32_t epoch)
 		quiet_wake(shard);
 }
 
+static uint32_t load_resting(unsigned shard)
+{
+	return atomic_load_explicit(&proxy.shards[shard].page->sleep.resting, memory_order_acquire);
+}
+
+uint32_t quiet_resting(unsigned shard)
+{
+	const struct shard_link *l = &proxy.shards[shard];
+	return l->state == SHARD_UP && l->writer.attached && l->in_flight == 0 && !l->batch_begin
+		       ? load_resting(shard)
+		       : 0;
+}
+
+bool quiet_is_resting(unsigned shard, uint32_t resting)
+{
+	atomic_thread_fence(memory_order_seq_cst);
+	if (load_resting(shard) == resting)
+		return true;
+	quiet_wake(shard);
+	return false;
+}
+
 void quiet_wake(unsigned shard)
 {
 	set_count(shard, 0);

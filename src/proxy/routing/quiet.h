@@ -18,6 +18,11 @@ uint32_t quiet_epoch(unsigned shard);
 /* Call after submitting a record that rests on data read after quiet_epoch(). If that data has
  * changed, the worker will run the record before it sleeps. */
 void quiet_confirm(unsigned shard, uint32_t epoch);
+/* Returns a number other than 0 if the shard's worker rests, and has no request of this proxy. */
+uint32_t quiet_resting(unsigned shard);
+/* Call with that number after submitting a record. If it returns true, the worker will run the
+ * record before it changes any key. Otherwise the worker is woken. */
+bool quiet_is_resting(unsigned shard, uint32_t resting);
 /* These wake workers in this turn: one; or those that have quiet requests of any proxy. */
 void quiet_wake(unsigned shard);
 void quiet_wake_all(void);

@@ -281,24 +281,46 @@ static int declared_shard(uint32_t argc, const struct arg *argv, bool needs_tags
 	return (int)shard;
 }
 
-int scripts_confined_shard(const struct command *cmd, uint32_t argc, const struct arg *argv)
+/* Returns what is proved of the script, if every shard has its text or can get it. */
+static enum script_reach proved_reach(const struct command *cmd, const struct arg *script)
 {
 	bool is_evalsha = cmd->traits & TRAIT_SCRIPT_SHA;
 	/* MONITOR shows a script when it ends, but other commands when they are sent. */
 	if ((!is_evalsha && !is_eval(cmd)) || proxy.shard_count == 1 || proxy.is_monitored)
-		return -1;
-	uint64_t h = hash_of(argv[1].ptr, argv[1].len);
+		return SCRIPT_REACH_ANY;
+	uint64_t h = hash_of(script->ptr, script->len);
 	const struct proof *proof = &proofs[h % PROOF_PLACES];
 	/* A shard that starts cold reads the text from another, which must have it by then. */
 	if (proof->hash != h || (is_evalsha ? unstored > 0 : !is_announced(h)))
-		return -1;
-	int shard = declared_shard(argc, argv, proof->reach != SCRIPT_REACH_KEYS);
-	if (shard < 0)
-		return -1;
-	/* After a cold start the shard needs the others to get its scripts back. */
+		return SCRIPT_REACH_ANY;
+	return proof->reach;
+}
+
+/* After a cold start the shard needs the others to get its scripts back. */
+static bool has_scripts(unsigned shard)
+{
 	const struct shard_link *l = &proxy.shards[shard];
-	bool has_scripts = atomic_load_explicit(&l->page->scripts_lost, memory_order_acquire) == 0;
-	return l->state == SHARD_UP && has_scripts ? shard : -1;
+	return l->state == SHARD_UP &&
+	       atomic_load_explicit(&l->page->scripts_lost, memory_order_acquire) == 0;
+}
+
+int scripts_confined_shard(const struct command *cmd, uint32_t argc, const struct arg *argv)
+{
+	const enum script_reach reach = proved_reach(cmd, &argv[1]);
+	if (reach == SCRIPT_REACH_ANY)
+		return -1;
+	const int shard = declared_shard(argc, argv, reach != SCRIPT_REACH_KEYS);
+	return shard >= 0 && has_scripts((unsigned)shard) ? shard : -1;
+}
+
+bool scripts_is_confined(const struct keyed_call *call)
+{
+	const enum script_reach reach = proved_reach(call->cmd, &call->argv[1]);
+	for (uint32_t i = 0; i < call->key_count && reach == SCRIPT_REACH_TAGS; i++) {
+		if (!key_has_tag(call->keys[i].key.ptr, call->keys[i].key.len))
+			return false;
+	}
+	return reach != SCRIPT_REACH_ANY && has_scripts(call->keys->shard);
 }
 
 /* ---- slow scripts ---- */

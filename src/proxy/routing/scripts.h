@@ -18,6 +18,9 @@ void scripts_note_reach(const struct pending *p, unsigned reach);
 /* Returns the shard of an EVAL or EVALSHA that provably needs no other shard and publishes nothing.
  * Returns -1 for all other commands. The arity must have been checked. */
 int scripts_confined_shard(const struct command *cmd, uint32_t argc, const struct arg *argv);
+/* The same question for a call whose declared keys are on one shard. */
+struct keyed_call;
+bool scripts_is_confined(const struct keyed_call *call);
 
 /* Changes whenever a shard drops a script, and as texts of EVAL accumulate (scripts_put()).
  * It also changes when a skipped shard returns, and with scripts_expect_flush(). */

@@ -3,7 +3,10 @@
 #include "reply/pending.h"
 #include "routing/batch.h"
 #include "routing/queued.h"
+#include "routing/quiet.h"
+#include "routing/scripts.h"
 #include "routing/shards.h"
+#include "routing/used.h"
 #include "session/replicaof.h"
 #include "session/session.h"
 
@@ -83,8 +86,14 @@ bool route_prepare(struct route_sender *s, struct client *c, const struct comman
 	       request_writer_leaves(ring, bytes, ring->size / RING_RESERVE_PART);
 }
 
+bool route_is_unordered(const struct route_sender *s, unsigned shard)
+{
+	return arena_read_includes(&proxy.shards[shard].view, s->horizons[shard]);
+}
+
 void route_write(struct route_sender *s, struct client *c, const struct command *cmd,
-		 unsigned shard, uint32_t argc, const struct arg *argv, uint32_t body_bytes)
+		 unsigned shard, uint32_t argc, const struct arg *argv, uint32_t body_bytes,
+		 bool is_quiet)
 {
 	struct shard_link *l = &proxy.shards[shard];
 	const uint32_t bytes = request_record_bytes(body_bytes);
@@ -97,8 +106,12 @@ void route_write(struct route_sender *s, struct client *c, const struct command 
 	record->shards = 1ull << shard;
 	record->argc = argc;
 	record->body_bytes = body_bytes;
+	record->flags |= is_quiet ? REQUEST_QUIET : 0;
 	request_body_write_inline(record + 1, argv, argc);
-	batch_submit(l);
+	if (is_quiet)
+		quiet_submit(l);
+	else
+		batch_submit(l);
 	l->in_flight++;
 	proxy.in_flight++;
 }
@@ -123,8 +136,25 @@ bool route_plain(struct route_sender *s, struct client *c, const struct keyed_ca
 	const uint32_t body_bytes = route_body_bytes(call->argc, call->argv);
 	if (!route_prepare(s, c, call->cmd, shard, body_bytes))
 		return false;
-	route_write(s, c, call->cmd, shard, call->argc, call->argv, body_bytes);
+	route_write(s, c, call->cmd, shard, call->argc, call->argv, body_bytes, false);
 	route_note_writes(call);
+	return true;
+}
+
+bool route_plain_script(struct route_sender *s, struct client *c, const struct keyed_call *call)
+{
+	const struct command *cmd = call->cmd;
+	const unsigned shard = call->keys->shard;
+	const uint32_t body_bytes = route_body_bytes(call->argc, call->argv);
+	if (!c->first || (c->flags & CLIENT_RESTRICTED) || !scripts_is_confined(call) ||
+	    !used_is_reported(cmd, &call->argv[1]) || !route_prepare(s, c, cmd, shard, body_bytes))
+		return false;
+	route_write(s, c, cmd, shard, call->argc, call->argv, body_bytes, false);
+	c->last->is_confined = true;
+	c->flags |= CLIENT_IN_SCRIPT | (cmd->traits & TRAIT_FINDS_SCRIPT ? CLIENT_NAMES_SCRIPT : 0);
+	batch_writes.shards |= 1ull << shard;
+	for (uint32_t i = 0; i < call->key_count && !(cmd->flags & CMD_READONLY); i++)
+		queued_note_script(shard, &call->keys[i].key);
 	return true;
 }
 

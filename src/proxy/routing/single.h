@@ -20,7 +20,10 @@ void route_begin(struct route_sender *s, const struct client *c);
 /* Sends such a command, or a PUBLISH. Returns false if it has to wait or is refused, which route()
  * deals with. */
 bool route_plain(struct route_sender *s, struct client *c, const struct keyed_call *call);
-/* The same for a command outside a window. Returns false also if it is not such a command. */
+/* The same for a script that is proved to stay on the shard of its keys. A connection's first
+ * request is left to route(), which keeps it for a retry, and so is one that needs ACL rules. */
+bool route_plain_script(struct route_sender *s, struct client *c, const struct keyed_call *call);
+/* Like route_plain(), for a command outside a window. Returns false also if it is not such a command. */
 bool route_plain_alone(struct client *c, const struct command *cmd, uint32_t argc,
 		       const struct arg *argv);
 
@@ -34,8 +37,11 @@ static inline uint32_t route_body_bytes(uint32_t argc, const struct arg *argv)
 }
 bool route_prepare(struct route_sender *s, struct client *c, const struct command *cmd,
 		   unsigned shard, uint32_t body_bytes);
+/* Returns true if the request need not wait for a cross-shard transaction. */
+bool route_is_unordered(const struct route_sender *s, unsigned shard);
 void route_write(struct route_sender *s, struct client *c, const struct command *cmd,
-		 unsigned shard, uint32_t argc, const struct arg *argv, uint32_t body_bytes);
+		 unsigned shard, uint32_t argc, const struct arg *argv, uint32_t body_bytes,
+		 bool is_quiet);
 void route_note_writes(const struct keyed_call *call);
 
 /* Returns the flags (enum request_flag) that all requests of c have. */

@@ -48,16 +48,20 @@ static uint64_t *place_of(uint64_t hash)
 	return &reported.hashes[at];
 }
 
+bool used_is_reported(const struct command *cmd, const struct arg *script)
+{
+	return !(cmd->traits & TRAIT_SCRIPT_SHA) || proxy.shard_count == 1 ||
+	       script->len != SHA_TEXT || *place_of(hash_of(script->ptr)) != 0 ||
+	       reported.count >= REPORTS_MAX;
+}
+
 void used_note(const struct command *cmd, const struct arg *script)
 {
-	if (!(cmd->traits & TRAIT_SCRIPT_SHA) || proxy.shard_count == 1 || script->len != SHA_TEXT)
+	if (used_is_reported(cmd, script) || !scripts_tell_shards("used", script))
 		return;
 	const uint64_t hash = hash_of(script->ptr);
-	uint64_t *place = place_of(hash);
-	if (*place == 0 && reported.count < REPORTS_MAX && scripts_tell_shards("used", script)) {
-		*place = hash;
-		reported.count++;
-	}
+	*place_of(hash) = hash;
+	reported.count++;
 }
 
 /* A report from before the text has found nothing, so the next use is reported again. */

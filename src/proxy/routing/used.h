@@ -7,6 +7,8 @@
 
 /* Call before a script command is sent or queued. `script` is its first argument. */
 void used_note(const struct command *cmd, const struct arg *script);
+/* Returns true if used_note() would do nothing. */
+bool used_is_reported(const struct command *cmd, const struct arg *script);
 
 /* Call after sending a text to all shards. */
 void used_note_stored(const struct arg *text);

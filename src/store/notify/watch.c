@@ -2,6 +2,7 @@
 #include "bulkhead/store/watch.h"
 
 #include <string.h>
+#include <sys/param.h>
 
 #include "bulkhead/base/fault.h"
 #include "bulkhead/base/mem.h"
@@ -253,7 +254,8 @@ static void make_room(struct watch_table *t)
 	mem_free(old);
 }
 
-bool watch_add(struct shard *sh, const struct watcher_id *id, unsigned db, const struct key *k)
+bool watch_add(struct shard *sh, const struct watcher_id *id, unsigned db, const struct key *k,
+	       uint64_t since_ms)
 {
 	struct watch_table *t = table_of(sh);
 	struct watcher **at = place_of(t, id), *watcher = *at;
@@ -277,7 +279,7 @@ bool watch_add(struct shard *sh, const struct watcher_id *id, unsigned db, const
 	memcpy(w->bytes, k->ptr, k->len);
 	key_init(&w->key, w->bytes, k->len);
 	w->db = (uint16_t)db;
-	w->was_expired = e && entry_is_expired(e, shard_expiry_ms(sh));
+	w->was_expired = e && entry_is_expired(e, MIN(since_ms, shard_expiry_ms(sh)));
 	w->existed = e && !w->was_expired;
 	w->watcher = watcher;
 	w->next_of_watcher = watcher->first;
@@ -297,7 +299,7 @@ bool watch_claim(struct shard *sh, const struct watcher_id *id, unsigned db, con
 		    memcmp(&w->watcher->id, id, sizeof(*id)) != 0)
 			return false;
 	}
-	*ret_is_new = watch_add(sh, id, db, k);
+	*ret_is_new = watch_add(sh, id, db, k, sh->now_ms);
 	(*place_of(t, id))->claims = true;
 	return true;
 }

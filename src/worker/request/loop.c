@@ -81,6 +81,23 @@ static void serve_quiet(struct worker *w, struct link *l)
 	}
 }
 
+static bool may_have_quiet(const struct worker *w, const struct link *l)
+{
+	return l->in_use && l->is_ready &&
+	       (atomic_load(&w->proxypages[l->slot]->quiet_shards) >> w->index & 1);
+}
+
+void serve_quiet_requests(struct worker *w)
+{
+	for (unsigned i = 0; i < w->links_used; i++) {
+		if (!may_have_quiet(w, &w->links[i]))
+			continue;
+		w->last_ns = clock_mono_ns();
+		serve_look_around(w);
+		serve_quiet(w, &w->links[i]);
+	}
+}
+
 /* Before requests that have just been found in the ring of `next`. A push among them must see the
  * clients that have blocked or left on other proxies, perhaps long ago. */
 static void catch_up(struct worker *w, const struct link *next)
@@ -88,11 +105,15 @@ static void catch_up(struct worker *w, const struct link *next)
 	serve_look_around(w);
 	log_note_arrival(w);
 	for (unsigned i = 0; i < w->links_used; i++) {
-		struct link *l = &w->links[i];
-		if (l != next && l->in_use && l->is_ready &&
-		    (atomic_load(&w->proxypages[l->slot]->quiet_shards) >> w->index & 1))
-			serve_quiet(w, l);
+		if (&w->links[i] != next && may_have_quiet(w, &w->links[i]))
+			serve_quiet(w, &w->links[i]);
 	}
+}
+
+static void count_requests(struct worker *w, uint64_t client, unsigned count)
+{
+	w->sole.requests = count + (w->sole.client == client ? w->sole.requests : 0);
+	w->sole.client = client;
 }
 
 /* One link's turn. Returns how many records were run; sets *blocked if it waits for a publication.
@@ -139,10 +160,13 @@ static unsigned serve_link(struct worker *w, struct link *l, bool *blocked)
 		}
 		bool is_blocked = false;
 		unsigned taken = 1;
+		const uint64_t client = head->client_id; /* 0: the proxy itself */
 		if (request_is_marker(head))
 			is_blocked = !pass_marker(w, l, head, position);
 		else if (prepare(w, l, head, &is_blocked))
 			taken = serve_run(w, l, head, position);
+		if (client != 0)
+			count_requests(w, client, taken);
 		if (is_blocked) {
 			*blocked = true;
 			break;

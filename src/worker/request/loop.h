@@ -5,5 +5,7 @@
 
 /* Runs what can be run now, bounded per link. Returns true if anything was done. */
 bool serve_turn(struct worker *w);
+/* Runs the requests at the heads of the rings for which no doorbell has rung. */
+void serve_quiet_requests(struct worker *w);
 
 #endif

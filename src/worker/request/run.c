@@ -9,6 +9,8 @@
  */
 #include "request/run.h"
 
+#include <string.h>
+
 #include "bulkhead/base/clock.h"
 #include "bulkhead/command/transaction.h"
 #include "bulkhead/store/arena.h"
@@ -26,12 +28,14 @@ enum { MUCH_WORK_BYTES = 8192 };
 enum { SHARED_FLAGS = REQUEST_MAY_DEBUG | REQUEST_NO_TOUCH };
 
 /* A short command takes about a microsecond. The clock tells whether a timed one was as quick. */
-enum kind { KIND_UNKNOWN, KIND_ALONE, KIND_SHORT, KIND_TIMED };
+enum kind { KIND_UNKNOWN, KIND_ALONE, KIND_SCRIPT, KIND_SHORT, KIND_TIMED };
 
 static enum kind find_kind(const struct command *cmd)
 {
 	if (cmd->id == COMMAND_shard_watch || cmd->id == COMMAND_shard_unwatch)
 		return KIND_SHORT;
+	if (cmd->traits & (TRAIT_SCRIPT_TEXT | TRAIT_SCRIPT_SHA))
+		return KIND_SCRIPT;
 	if ((cmd->where != RUN_ONE && cmd->where != RUN_SPLIT && cmd->where != RUN_HOME &&
 	     cmd->where != RUN_CHANNEL) ||
 	    (cmd->flags & (CMD_SCRIPT | CMD_BLOCKING | CMD_ADMIN | CMD_INTERNAL)) ||
@@ -57,7 +61,7 @@ static bool may_transaction_share(uint32_t argc, const struct arg *argv)
 		return false;
 	for (uint32_t i = 0; i < head.count; i++) {
 		const unsigned command = transaction_entry_at(&x, i).command;
-		if (command >= COMMAND__COUNT || kind_of(command) == KIND_ALONE)
+		if (command >= COMMAND__COUNT || kind_of(command) < KIND_SHORT)
 			return false;
 	}
 	return true;
@@ -90,8 +94,18 @@ static bool may_begin(struct worker *w, const struct link *l, const struct reque
 	       serve_memory_refusal(w, &write, w->room, false) == NULL;
 }
 
+/* A script joins only after itself, which shows that it is quick, and only if it needs no other
+ * shard. If it turns out to be slow, the run is abandoned (request/script.c). */
+static bool repeats_script(const struct exec *x, const struct ahead_record *next)
+{
+	const struct arg *script = &next->body.argv[1];
+	return next->head.command == x->cmd->id && script->len == x->argv[1].len &&
+	       (x->reach != SCRIPT_REACH_ANY || x->shards == 1) &&
+	       memcmp(script->ptr, x->argv[1].ptr, script->len) == 0;
+}
+
 static bool may_join(struct worker *w, struct link *l, const struct request_head *before,
-		     const struct ahead_record *next)
+		     const struct exec *x, const struct ahead_record *next)
 {
 	const struct request_head *head = &next->head;
 	return next->is_loaded && head->kind == REQUEST_SINGLE && head->flags == before->flags &&
@@ -99,6 +113,7 @@ static bool may_join(struct worker *w, struct link *l, const struct request_head
 		head->order <= atomic_load_explicit(&w->page->done, memory_order_relaxed)) &&
 	       may_share(w, &command_table[head->command], next->body.argc, next->body.argv) &&
 	       command_arity_ok(&command_table[head->command], next->body.argc) &&
+	       (kind_of(head->command) != KIND_SCRIPT || repeats_script(x, next)) &&
 	       next->position >= l->alone_until && next->position + 1 != l->lost_mark &&
 	       !request_is_withdrawn(&l->reader, next->position);
 }
@@ -144,7 +159,7 @@ const struct ahead_record *run_next(struct worker *w, struct link *l,
 				    const struct request_head *head, const struct exec *x)
 {
 	const struct ahead_record *next = w->run.may_grow ? ahead_after(&w->ahead, head) : NULL;
-	if (next == NULL || !may_join(w, l, head, next) || leaves_work(w, x) ||
+	if (next == NULL || !may_join(w, l, head, x, next) || leaves_work(w, x) ||
 	    (w->run.count == 0 && !may_begin(w, l, head, x)) || was_slow(&w->run, x))
 		return NULL;
 	if (w->run.count == 0)
@@ -162,6 +177,7 @@ void run_advance(struct worker *w, struct link *l, const struct request_head *he
 				    .len = (uint32_t)w->reply.len,
 				    .token = head->token,
 				    .flags = (x->is_error ? REPLY_IS_ERROR : 0) |
+					     x->reach * REPLY_REACH_UNIT |
 					     (has_changed ? 0 : REPLY_IS_UNCHANGED) };
 	run->reply_tail = reply_ring_write(w->replies, l->slot, l->index, run->reply_tail, &reply,
 					   w->reply.data);
@@ -183,6 +199,8 @@ void run_advance(struct worker *w, struct link *l, const struct request_head *he
 	x->client_id = sh->origin.client = next->head.client_id;
 	x->is_error = false;
 	x->queued = x->queued_at = 0;
+	x->reach = SCRIPT_REACH_ANY;
+	x->fingerprint = 0;
 	w->page->open_position = next->position;
 	atomic_signal_fence(memory_order_seq_cst);
 	w->running = x;

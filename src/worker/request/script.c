@@ -163,11 +163,12 @@ static bool look(void *arg)
 	crashpage_beat(w->crash);
 	FAULT_POINT("script.look");
 	serve_ring_for_published(w);
-	/* A long script is run again outside its group, where it holds up nothing that it need
-	 * not. */
+	/* A long script is run again outside its group or run, where it holds up nothing that it
+	 * need not. */
 	uint64_t spent = now - w->script.begin_ns;
-	if (w->group.link && (spent >= SCRIPT_LONG_MS * 1000000ull || spent >= limit)) {
-		w->group.has_failed = true;
+	if ((w->group.link || w->run.count > 0) &&
+	    (spent >= SCRIPT_LONG_MS * 1000000ull || spent >= limit)) {
+		w->group.has_failed = w->group.link != NULL;
 		return true;
 	}
 	if (spent >= SCRIPT_LONG_MS * 1000000ull)

@@ -1,8 +1,8 @@
-/* Adaptive polling: with few clients, a proxy that has run out of work keeps looking for a moment
+/* Adaptive polling: with few clients, a process that has run out of work keeps looking for a moment
  * before it sleeps, because a wake-up costs more than a short request (ADR 49). This is the policy;
  * the caller reads the clock and yields the CPU. */
-#ifndef BULKHEAD_PROXY_CLIENT_SPINNER_H
-#define BULKHEAD_PROXY_CLIENT_SPINNER_H
+#ifndef BULKHEAD_NET_SPINNER_H
+#define BULKHEAD_NET_SPINNER_H
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -35,7 +35,7 @@ bool spinner_should_poll(struct spinner *s, enum spinner_goal goal, uint64_t lim
 void spinner_note_yield(struct spinner *s, uint64_t before_ns, uint64_t after_ns);
 /* Call when work has come. */
 void spinner_end_wait(struct spinner *s, uint64_t now_ns);
-/* Returns true if the clients often leave the proxy without work. It does not poll then. */
+/* Returns true if the clients often leave the process without work. It does not poll then. */
 bool spinner_is_load_light(const struct spinner *s);
 
 #endif

@@ -1,10 +1,11 @@
-/* Decides when an idle proxy polls. It backs off when work rarely comes in time, and when other
+/* Decides when an idle process polls. It backs off when work rarely comes in time, and when other
  * tasks want the CPU.
  *
  * Polling takes more CPU than sleeping, and raises the throughput only of clients that send back to
  * back. So it also stops while long waits for requests make up over a fifth of the time. */
+#include "bulkhead/net/spinner.h"
+
 #include "bulkhead/base/num.h"
-#include "client/spinner.h"
 
 enum {
 	CREDIT_MAX = 32,
@@ -13,7 +14,7 @@ enum {
 	CALM_WAITS = 1000, /* after which losing the CPU counts as an isolated event */
 };
 
-/* A yield that takes this long has given a time slice to a task that a sleeping proxy could have
+/* A yield that takes this long has given a time slice to a task that a sleeping process could have
  * preempted. Polling then pauses, for twice as long each time that it happens again soon. */
 #define LOST_CPU_NS 500000ull
 #define PAUSE_MIN_NS 10000000ull

@@ -1,5 +1,5 @@
 /* The proxy's polling policy, in simulated time. */
-#include "client/spinner.h"
+#include "bulkhead/net/spinner.h"
 
 #include "test_base.h"
 

@@ -1,0 +1,96 @@
+/* A worker without work sleeps in its event loop. Meanwhile a proxy may answer a WATCH for it, so
+ * whatever wakes it, it first runs the quiet requests (PROTOCOLS 3, "WATCH").
+ *
+ * A single client that sends pipelines waits for a wake-up in each of them, and leaves a CPU free
+ * while it waits. Only for such a client does the worker poll before it sleeps (ADR 49). */
+#include "rest.h"
+
+#include <sched.h>
+
+#include "bulkhead/base/clock.h"
+#include "bulkhead/base/cluster_mode.h"
+#include "bulkhead/base/panic.h"
+#include "bulkhead/net/spinner.h"
+#include "causal_state.h"
+#include "checkpoint/saver.h"
+#include "request/link_set.h"
+#include "request/loop.h"
+#include "wal/log.h"
+
+enum { SOLE_CLIENT_REQUESTS = 256, PIPELINE_REQUESTS = 4 };
+/* The proxy and the client take their turns before the next pipeline comes. */
+enum { POLL_FACTOR = 2 };
+
+static struct spinner spinner;
+static struct ev_check waking;
+static uint64_t requests_before; /* w->sole.requests at the end of the last wait */
+
+static void set_resting(struct worker *w, uint32_t value)
+{
+	atomic_store_explicit(&w->page->sleep.resting, value, memory_order_release);
+}
+
+static void on_waking(struct ev_loop *loop, struct ev_check *check, int events)
+{
+	struct worker *w = check->data;
+	(void)events;
+	ev_check_stop(loop, check);
+	set_resting(w, 0);
+	atomic_thread_fence(memory_order_seq_cst); /* pairs with quiet_is_resting() */
+	serve_quiet_requests(w);
+}
+
+void rest_start(struct worker *w)
+{
+	set_resting(w, 0);
+	ev_check_init(&waking, on_waking);
+	ev_set_priority(&waking, EV_MAXPRI);
+	waking.data = w;
+}
+
+void rest_end(struct worker *w)
+{
+	if (spinner.state != SPINNER_WORKING)
+		spinner_end_wait(&spinner, w->last_ns);
+}
+
+static bool has_news(struct worker *w)
+{
+	return links_have_work(w) || log_has_news(w) || saver_has_news(w) || causal_has_work(w);
+}
+
+/* Returns true if work has come. */
+static bool poll_for_pipeline(struct worker *w)
+{
+	const uint64_t limit_ns = (uint64_t)w->settings.spin_usec * 1000 * POLL_FACTOR;
+	const uint64_t requests = w->sole.requests - requests_before;
+	requests_before = w->sole.requests;
+	if (w->sole.requests < SOLE_CLIENT_REQUESTS || requests < PIPELINE_REQUESTS ||
+	    limit_ns == 0 || cluster_mode(&w->settings).holds_replies)
+		return false;
+	uint64_t now_ns = clock_mono_ns();
+	while (spinner_should_poll(&spinner, SPIN_FOR_REQUEST, limit_ns, now_ns)) {
+		const uint64_t before_ns = now_ns;
+		(void)sched_yield();
+		now_ns = clock_mono_ns();
+		spinner_note_yield(&spinner, before_ns, now_ns);
+		if (has_news(w))
+			return true;
+	}
+	return false;
+}
+
+void rest_wait(struct worker *w)
+{
+	if (poll_for_pipeline(w))
+		return;
+	sleep_word_begin(&w->page->sleep);
+	if (!has_news(w)) {
+		/* A staged round is merged before any request. */
+		set_resting(w, shardpage_is_in_round(w->page) ? 0 : w->generation + 1);
+		ev_check_start(w->loop, &waking);
+		ticker_sleep(&w->ticker);
+		BH_ASSERT(!ev_is_active(&waking));
+	}
+	sleep_word_end(&w->page->sleep);
+}
