@@ -8,7 +8,7 @@ import statistics
 import subprocess
 import sys
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from types import ModuleType
 from typing import Any, NamedTuple
 
@@ -104,6 +104,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
                         help="of the sweep, or of shapes: " + " ".join(row.name for row in ROWS))
     parser.add_argument("--peers", default=",".join(PEERS), help="of shapes and the sweep (default: %(default)s)")
     parser.add_argument("--set", action="append", default=[], metavar="NAME=VALUE", help="a Bulkhead setting, for applications, shapes and the sweep")
+    parser.add_argument("--module", action="append", default=[], metavar="PEER=PATH",
+                        help="a module that redis or valkey loads, so that the sweep can compare JSON or filters")
     parser.add_argument("--wal", action="store_true", help="run shapes and the sweep with the WAL or AOF at everysec")
 
 
@@ -124,12 +126,13 @@ def program_of(bench: ModuleType, product: str) -> str:
     return program
 
 
-def start_peer(bench: ModuleType, name: str, fsync: str | None = None) -> Any:
+def start_peer(bench: ModuleType, name: str, fsync: str | None = None, modules: Iterable[str] = ()) -> Any:
     settings = bench.log_settings(fsync)
+    paths = [path for peer, _, path in (pair.partition("=") for pair in modules) if peer == name.removesuffix("-io")]
     if name.endswith("-io"):
         settings["io-threads"] = str(min(8, max(2, len(os.sched_getaffinity(0)))))
     return bench.Server(PEERS[name], [program_of(bench, name.removesuffix("-io")), "--bind", "127.0.0.1", "--port", "{port}",
-                                      "--dir", "{dir}", "--save", "",
+                                      "--dir", "{dir}", "--save", "", *(word for path in paths for word in ("--loadmodule", path)),
                                       *(word for setting, value in settings.items() for word in ("--" + setting, value))])
 
 
@@ -168,19 +171,25 @@ def measure(bench: ModuleType, server: Any, row: Row, seconds: float) -> Result:
     return Result(rps, (server.cpu() - before) / (rps * seconds) * 1e6)
 
 
-def measure_noop(bench: ModuleType, row: Row, seconds: float, exchanges: int | None = None) -> float:
-    """The throughput of a server that only reads the requests and writes replies of the right size."""
-    load = LOADS[row.load]
-    command = [os.path.join(os.path.dirname(bench.CLIENT), "bench_noop"), str(row.pipeline * len(load.encoded(bench)))]
+@contextlib.contextmanager
+def noop_server(bench: ModuleType, request_bytes: int, reply: bytes, exchanges: int | None = None) -> Iterator[int]:
+    """Yields the port of a server that only reads the requests and writes that reply."""
+    command = [os.path.join(os.path.dirname(bench.CLIENT), "bench_noop"), str(request_bytes)]
     command += [] if exchanges is None else [str(exchanges)]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
         assert process.stdin and process.stdout
         try:
-            process.stdin.write(row.pipeline * load.reply)
+            process.stdin.write(reply)
             process.stdin.close()
-            return throughput(bench, int(process.stdout.readline()), row, seconds)
+            yield int(process.stdout.readline())
         finally:
             process.kill()
+
+
+def measure_noop(bench: ModuleType, row: Row, seconds: float, exchanges: int | None = None) -> float:
+    load = LOADS[row.load]
+    with noop_server(bench, row.pipeline * len(load.encoded(bench)), row.pipeline * load.reply, exchanges) as port:
+        return throughput(bench, port, row, seconds)
 
 
 @contextlib.contextmanager
@@ -226,7 +235,7 @@ def start_servers(bench: ModuleType, options: argparse.Namespace, stack: context
     fsync = "everysec" if options.wal else None
     servers = []
     for name in [None, *names]:
-        servers.append(start_peer(bench, name, fsync) if name else bench.bulkhead(options, fsync, settings=settings))
+        servers.append(start_peer(bench, name, fsync, options.module) if name else bench.bulkhead(options, fsync, settings=settings))
         stack.callback(servers[-1].stop)
     return servers
 

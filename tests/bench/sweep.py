@@ -9,6 +9,7 @@ import hashlib
 import itertools
 import random
 import re
+import socket
 import statistics
 import subprocess
 import sys
@@ -20,6 +21,7 @@ from typing import Any, NamedTuple
 
 import shapes
 import sweep_commands
+from workloads.drivers import has_replies
 
 WRAPPERS = ("plain", "multi", "watch", "publish", "eval", "eval-argv", "fcall")
 SIZES = (16, 1000, 16_000, 100_000, 500_000, 4_000_000)
@@ -68,6 +70,7 @@ class Result(NamedTuple):
     peer: str
     peer_cpu_us: float
     cpu_us: float
+    noop_ratio: float  # like `ratio`, for a server that does no work
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -161,19 +164,37 @@ def received_bytes(server: Any) -> int:
     return int(server.call("INFO", "stats").partition("total_net_input_bytes:")[2].split()[0])
 
 
+def encode(bench: ModuleType, request: list[Command]) -> bytes:
+    return b"".join(map(bench.encode, request))
+
+
+def run_client(bench: ModuleType, port: int, row: Row, request: list[Command], seconds: float) -> tuple[float, int]:
+    """Returns the requests per second, and the number of errors."""
+    arguments = (port, row.connections, shapes.REQUESTS_MAX, row.pipeline * len(request), row.numbers)
+    done = subprocess.run([bench.CLIENT, "--ms", str(int(seconds * 1000)), *map(str, arguments)],
+                          input=row.pipeline * encode(bench, request).replace(SAME, RANDOM, 1), stdout=subprocess.PIPE, check=True,
+                          timeout=seconds + PATIENCE_SECONDS)
+    batches_per_second, _, _, errors = done.stdout.split()
+    return float(batches_per_second) * row.pipeline, int(errors)
+
+
 def send(bench: ModuleType, server: Any, row: Row, request: list[Command], seconds: float) -> Figures:
     """A request that got an error does not count."""
-    encoded = b"".join(map(bench.encode, request)).replace(SAME, RANDOM, 1)
-    arguments = (server.port, row.connections, shapes.REQUESTS_MAX, row.pipeline * len(request), row.numbers)
     bytes_before, ns_before = received_bytes(server), cpu_ns(bench, server)
-    done = subprocess.run([bench.CLIENT, "--ms", str(int(seconds * 1000)), *map(str, arguments)],
-                          input=row.pipeline * encoded, stdout=subprocess.PIPE, check=True,
-                          timeout=seconds + PATIENCE_SECONDS)
+    per_second, errors = run_client(bench, server.port, row, request, seconds)
     used_ns = cpu_ns(bench, server) - ns_before
-    requests = (received_bytes(server) - bytes_before) // len(encoded)
-    batches_per_second, _, _, errors = done.stdout.split()
-    good = max(1, requests - int(errors))
-    return Figures(float(batches_per_second) * row.pipeline * good / requests, used_ns / 1000 / good, int(errors))
+    requests = (received_bytes(server) - bytes_before) // len(encode(bench, request))
+    good = max(1, requests - errors)
+    return Figures(per_second * good / requests, used_ns / 1000 / good, errors)
+
+
+def reply_to(bench: ModuleType, server: Any, request: list[Command]) -> bytes:
+    reply = b""
+    with socket.create_connection(("127.0.0.1", server.port), timeout=PATIENCE_SECONDS) as connection:
+        connection.sendall(encode(bench, request).replace(SAME, b"%012d" % 0))
+        while not has_replies(reply, len(request)):
+            reply += connection.recv(1 << 24) or sys.exit(f"{server.name} has closed a connection")
+    return reply
 
 
 def prepare(bench: ModuleType, server: Any, row: Row, seconds: float) -> list[Command] | None:
@@ -211,10 +232,16 @@ def measure(bench: ModuleType, servers: list[Any], row: Row, rounds: int, second
             if request := prepare(bench, server, row, seconds):
                 requests[server] = request
     figures: dict[Any, list[Figures]] = {server: [] for server in requests}
-    for _, server in itertools.product(range(rounds), servers):
-        if server in requests:
-            with shapes.alone(bench, server, peers), dropped_if_stalled(server, row, requests):
-                figures[server].append(send(bench, server, row, requests[server], seconds))
+    noop = []
+    if ours in requests:
+        request = requests[ours]
+        with shapes.noop_server(bench, row.pipeline * len(encode(bench, request)), row.pipeline * reply_to(bench, ours, request)) as port:
+            for _ in range(rounds):
+                for server in list(requests):
+                    with shapes.alone(bench, server, peers), dropped_if_stalled(server, row, requests):
+                        figures[server].append(send(bench, server, row, requests[server], seconds))
+                with shapes.alone(bench, None, peers):
+                    noop.append(run_client(bench, port, row, request, seconds)[0])
     if ours not in requests:
         sys.exit(f"Bulkhead answers {row.name} with errors, or not at all")
     figures = {server: figures[server] for server in requests}
@@ -223,7 +250,8 @@ def measure(bench: ModuleType, servers: list[Any], row: Row, rounds: int, second
         return None
     fastest = max(figures, key=lambda peer: statistics.median(f.rps for f in figures[peer]))
     return Result(statistics.median(a.rps / b.rps for a, b in zip(own, figures[fastest])), fastest.name,
-                  statistics.median(f.cpu_us for f in figures[fastest]), statistics.median(f.cpu_us for f in own))
+                  statistics.median(f.cpu_us for f in figures[fastest]), statistics.median(f.cpu_us for f in own),
+                  statistics.median(a / b.rps for a, b in zip(noop, figures[fastest])))
 
 
 def stolen_seconds(bench: ModuleType) -> float:
@@ -247,15 +275,22 @@ def line_of(row: Row, result: Result) -> str:
     return f"| `{name}` | {result.peer} | {result.ratio:.2f} × | {result.peer_cpu_us:.1f} | {result.cpu_us:.1f} |"
 
 
+def print_part(title: str, part: list[Result]) -> None:
+    mean = statistics.geometric_mean
+    figures = (mean(r.ratio for r in part), min(r.ratio for r in part), mean(r.cpu_us / r.peer_cpu_us for r in part),
+               mean(r.noop_ratio for r in part))
+    print(f"| {title} | {len(part)} | " + " | ".join(f"{figure:.2f} ×" for figure in figures) + " |")
+
+
 def report(results: dict[Row, Result]) -> None:
     ratios = {row: result.ratio for row, result in results.items()}
     print(f"\n{len(ratios)} rows. Geometric mean: **{statistics.geometric_mean(ratios.values()):.2f} ×** the fastest peer. "
           f"Below 0.7 ×: {sum(ratio < 0.7 for ratio in ratios.values())}.")
-    print("\n| rows with | count | geometric mean | worst |\n" + "|---" * 4 + "|")
+    print("\n| rows with | count | throughput | worst | CPU per request | no-op server |\n" + "|---" * 6 + "|")
+    print_part("anything", list(results.values()))
     for field in Row._fields[1:]:
         for value in sorted({getattr(row, field) for row in ratios}):
-            part = [ratio for row, ratio in ratios.items() if getattr(row, field) == value]
-            print(f"| {field} {value} | {len(part)} | {statistics.geometric_mean(part):.2f} × | {min(part):.2f} × |")
+            print_part(f"{field} {value}", [result for row, result in results.items() if getattr(row, field) == value])
     print("\n| row | fastest peer | throughput | peer CPU µs/op | Bulkhead CPU µs/op |\n" + "|---" * 5 + "|")
     for row in sorted(ratios, key=ratios.__getitem__)[:WORST_ROWS]:
         print(line_of(row, results[row]))

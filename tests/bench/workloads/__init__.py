@@ -91,10 +91,12 @@ def run(bench: ModuleType, options: argparse.Namespace) -> None:
     chosen = [load for name in names if name != loads.IDLE for load in loads.parse(name)]
     setups = list(dict.fromkeys(nodes.parse(bench, options, text) for text in options.nodes.split(",")))
     provide(bench, {load.name for load in chosen})
-    known = [load for load in chosen if not load.application.has_unknown_names]
-    unknown = [load for load in chosen if load not in known]
+    crowded = [load for load in chosen if load.application.is_crowded]
+    unknown = [load for load in chosen if load.application.has_unknown_names]
+    known = [load for load in chosen if load not in crowded + unknown]
     single = [setup for setup in setups if setup.hosts == 1]
     compare(bench, options, report.Comparison("One node", known, single))
+    compare(bench, options, report.Comparison("Beside a client with deep pipelines", crowded, single))
     if single:
         one_shard = nodes.parse(bench, options, "1+1")
         others = [setup for setup in single if setup != one_shard and setup.peer != "valkey"]

@@ -21,6 +21,7 @@ from workloads import traffic
 
 IN_FLIGHT_MAX = 40  # jobs, or requests of a mix
 CONSUMERS, PIPELINING_CONNECTIONS = 10, 50
+DEEP_PIPELINE = 1000
 JOBS = 1000  # whose numbers are used in turn
 MIX_REQUESTS, MIX_OVERLAP = 4000, 20  # in the cycle; batches under way at a time
 WARMUP_S, PATIENCE_S = 0.15, 60
@@ -249,6 +250,20 @@ class MixPool(Pool):
 
     def begin(self, job: int) -> None:
         self.send(job, self.requests[job % len(self.requests)])
+
+
+class CrowdedPool(MixPool):
+    """The same, while one other connection sends deep pipelines of `command` without a pause."""
+
+    def __init__(self, mix: traffic.Mix, command: traffic.Command, bench: ModuleType, server: Any) -> None:
+        super().__init__(mix, bench, server)
+        pipeline = encode(bench, DEEP_PIPELINE * [command])
+        words = [bench.CLIENT, "--ms", PATIENCE_S * 1000, server.port, 1, shapes.REQUESTS_MAX, pipeline.replies, traffic.KEYS]
+        process = self.enter_context(subprocess.Popen(list(map(str, words)), stdin=subprocess.PIPE, stdout=subprocess.DEVNULL))
+        self.callback(process.kill)
+        assert process.stdin
+        process.stdin.write(pipeline.data)
+        process.stdin.close()
 
 
 class QueuePool(Pool):

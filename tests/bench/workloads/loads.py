@@ -7,13 +7,14 @@ from types import ModuleType
 from typing import Any, NamedTuple
 
 from workloads import traffic
-from workloads.drivers import Driver, MixPool, Program, QueuePool, Reconnecting
+from workloads.drivers import RANDOM, CrowdedPool, Driver, MixPool, Program, QueuePool, Reconnecting
 
 
 class Application(NamedTuple):
     start: Callable[[ModuleType, Any], Driver]
     rates: str
     has_unknown_names: bool = False  # no default colocate rule matches its keys, and it is compared with one shard
+    is_crowded: bool = False  # another client keeps the server busy, so only the latency counts
 
 
 SIDEKIQ = "sidekiq -r ./sidekiq_app.rb -e production -c 10 -q critical -q default -q low".split()
@@ -25,6 +26,8 @@ APPLICATIONS = {
     "sidekiq-like": Application(partial(QueuePool, traffic.sidekiq), "1000 10000 max"),
     "celery-like": Application(partial(QueuePool, traffic.celery), "1000 10000 max"),
     "connect": Application(Reconnecting, "500"),
+    "beside-reads": Application(partial(CrowdedPool, traffic.cache, ("GET", f"cache:{RANDOM}")), "1000", is_crowded=True),
+    "beside-writes": Application(partial(CrowdedPool, traffic.cache, ("SET", f"bulk:{RANDOM}", traffic.VALUE)), "1000", is_crowded=True),
     "priority-queue": Application(partial(QueuePool, traffic.priority_queue), "1000 max", True),
     "reliable-queue": Application(partial(QueuePool, traffic.reliable_queue), "1000 max", True),
     "sessions": Application(partial(MixPool, traffic.sessions), "1000 max", True),

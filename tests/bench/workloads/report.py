@@ -65,11 +65,12 @@ class Comparison:
     def print(self) -> None:
         paced = [load for load in self.loads if load.rate]
         print(f"\n### {self.title}")
-        self.print_table("CPU per request or job, µs", "cpu_us", self.loads)
+        alone = [load for load in self.loads if not load.application.is_crowded]
+        self.print_table("CPU per request or job, µs", "cpu_us", alone)
         if self.setups[0].hosts > 1:
             self.print_table("CPU of the primary alone, µs", "primary_cpu_us", self.loads)
         self.print_table("requests or jobs per second", "per_second", [load for load in self.loads if not load.rate], min)
-        self.print_table("wake-ups per request or job", "wakeups", paced)
+        self.print_table("wake-ups per request or job", "wakeups", [load for load in paced if load in alone])
         self.print_table("median latency, ms", "p50_ms", paced)
         self.print_table("99th percentile of the latency, ms", "p99_ms", paced)
         if any(self.mark(*cell) for cell in self.rounds):
