@@ -2,7 +2,8 @@
  * whatever wakes it, it first runs the quiet requests (PROTOCOLS 3, "WATCH").
  *
  * A single client that sends pipelines waits for a wake-up in each of them, and leaves a CPU free
- * while it waits. Only for such a client does the worker poll before it sleeps (ADR 49). */
+ * while it waits. Only for such a client does the worker poll before it sleeps: beside any other,
+ * that would take the CPU from someone who needs it (ADR 49). */
 #include "rest.h"
 
 #include <sched.h>
@@ -17,13 +18,12 @@
 #include "request/loop.h"
 #include "wal/log.h"
 
-enum { SOLE_CLIENT_REQUESTS = 256, PIPELINE_REQUESTS = 4 };
+enum { PIPELINE_RECORDS = 4 };
 /* The proxy and the client take their turns before the next pipeline comes. */
 enum { POLL_FACTOR = 2 };
 
 static struct spinner spinner;
 static struct ev_check waking;
-static uint64_t requests_before; /* w->sole.requests at the end of the last wait */
 
 static void set_resting(struct worker *w, uint32_t value)
 {
@@ -59,14 +59,24 @@ static bool has_news(struct worker *w)
 	return links_have_work(w) || log_has_news(w) || saver_has_news(w) || causal_has_work(w);
 }
 
+static bool has_several_clients(const struct worker *w)
+{
+	for (unsigned i = 0; i < w->proxy_count; i++) {
+		if (atomic_load_explicit(&w->proxypages[i]->has_several_clients,
+					 memory_order_relaxed))
+			return true;
+	}
+	return false;
+}
+
 /* Returns true if work has come. */
 static bool poll_for_pipeline(struct worker *w)
 {
 	const uint64_t limit_ns = (uint64_t)w->settings.spin_usec * 1000 * POLL_FACTOR;
-	const uint64_t requests = w->sole.requests - requests_before;
-	requests_before = w->sole.requests;
-	if (w->sole.requests < SOLE_CLIENT_REQUESTS || requests < PIPELINE_REQUESTS ||
-	    limit_ns == 0 || cluster_mode(&w->settings).holds_replies)
+	const unsigned served = w->served;
+	w->served = 0;
+	if (served < PIPELINE_RECORDS || limit_ns == 0 || has_several_clients(w) ||
+	    cluster_mode(&w->settings).holds_replies)
 		return false;
 	uint64_t now_ns = clock_mono_ns();
 	while (spinner_should_poll(&spinner, SPIN_FOR_REQUEST, limit_ns, now_ns)) {

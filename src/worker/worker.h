@@ -186,9 +186,7 @@ struct worker {
 	struct request_body body;    /* of the running request, unless it was read ahead */
 	struct ahead ahead;
 	struct run run;
-	struct {
-		uint64_t client, requests;
-	} sole; /* the client that has sent the last so many requests */
+	unsigned served; /* records since the worker last waited */
 	struct group group;
 	uint64_t last_ns;     /* end of the request before: start of this one */
 	uint64_t started_us;  /* monotonic */

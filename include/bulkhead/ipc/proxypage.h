@@ -175,6 +175,7 @@ struct proxypage {
 	struct awaited_keys awaited;
 	_Alignas(64) struct feed_replicas feed;
 	_Alignas(64) _Atomic uint64_t quiet_shards; /* whose rings may hold a REQUEST_QUIET */
+	_Atomic bool has_several_clients; /* that have sent something in the last 16 to 32 ms */
 	/* Key of the last batch or split command that orders a write to any partition of a shard;
 	 * and to one partition. */
 	_Alignas(64) _Atomic uint64_t last_shard_write[BH_SHARDS_MAX];

@@ -69,10 +69,21 @@ static bool has_many_clients(struct window *w)
 	return w->clients_before >= COALESCE_CLIENTS || w->clients_now >= COALESCE_CLIENTS;
 }
 
+/* Stored only when it changes, because workers read its cache line. */
+void coalesce_publish(void)
+{
+	_Atomic bool *word = &proxy.page->has_several_clients;
+	turn_window(&long_window);
+	const bool has_several = long_window.clients_before > 1 || long_window.clients_now > 1;
+	if (atomic_load_explicit(word, memory_order_relaxed) != has_several)
+		atomic_store_explicit(word, has_several, memory_order_relaxed);
+}
+
 void coalesce_note(const struct client *c)
 {
 	count_client(&short_window, c);
 	count_client(&long_window, c);
+	coalesce_publish();
 }
 
 /* Has the proxy worked for most of the time lately? */

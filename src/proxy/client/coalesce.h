@@ -10,6 +10,8 @@ struct client;
 void coalesce_start(void);
 /* The client has sent something; c->active_ms still tells when it did before. */
 void coalesce_note(const struct client *c);
+/* Tells the workers whether several clients are active. Call periodically. */
+void coalesce_publish(void);
 /* Instead of sleeping until something comes: naps for coalesce-usec and returns true, if so many
  * clients are at work that several requests will have come by then. */
 bool coalesce_nap(void);

@@ -110,12 +110,6 @@ static void catch_up(struct worker *w, const struct link *next)
 	}
 }
 
-static void count_requests(struct worker *w, uint64_t client, unsigned count)
-{
-	w->sole.requests = count + (w->sole.client == client ? w->sole.requests : 0);
-	w->sole.client = client;
-}
-
 /* One link's turn. Returns how many records were run; sets *blocked if it waits for a publication.
  * */
 static unsigned serve_link(struct worker *w, struct link *l, bool *blocked)
@@ -160,13 +154,10 @@ static unsigned serve_link(struct worker *w, struct link *l, bool *blocked)
 		}
 		bool is_blocked = false;
 		unsigned taken = 1;
-		const uint64_t client = head->client_id; /* 0: the proxy itself */
 		if (request_is_marker(head))
 			is_blocked = !pass_marker(w, l, head, position);
 		else if (prepare(w, l, head, &is_blocked))
 			taken = serve_run(w, l, head, position);
-		if (client != 0)
-			count_requests(w, client, taken);
 		if (is_blocked) {
 			*blocked = true;
 			break;
@@ -235,6 +226,7 @@ bool serve_turn(struct worker *w)
 	replication_flush(w);
 	search_host_turn(w);
 	w->next_link++;
+	w->served += done;
 	w->blocked_turns = blocked && done == 0 ? w->blocked_turns + 1 : 0;
 	w->page->stats.batch_max =
 		done > w->page->stats.batch_max ? done : w->page->stats.batch_max;
