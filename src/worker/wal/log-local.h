@@ -22,7 +22,7 @@ enum writer_order {
 /* Between two attempts to get a file. The supervisor logs each failure. */
 enum { OPEN_RETRY_MS = 1000 };
 /* This much is written without waiting for more, and the main thread is then woken to free it. */
-enum { LARGE_WRITE_BYTES = 1 << 20 };
+enum { LARGE_WRITE_BYTES = 256 << 10 };
 
 struct worker_mirror {
 	struct wal_mirror file;

@@ -10,6 +10,7 @@
  * interval. The main thread sets the timer for that, so an interval without frames wakes nobody.
  */
 #include <errno.h>
+#include <fcntl.h>
 #include <poll.h>
 #include <sys/timerfd.h>
 
@@ -22,6 +23,7 @@ enum {
 	RETRY_MS = 100, /* after a failure */
 	SYNC_MS = 1000, /* appendfsync everysec */
 	FILL_BYTES = 256 << 10,
+	WRITEBACK_BYTES = 1 << 20,
 	/* Zeros that last for a few writes only cost the disk more than they save it. */
 	FILL_WRITE_MAX = FILL_BYTES / 4,
 	/* Group commit with appendfsync always (ADR 51). */
@@ -151,6 +153,19 @@ static uint64_t next_write_ns(const struct worker_log *log)
 	return sync_ns > now_ns && sync_ns < due_ns ? sync_ns : due_ns;
 }
 
+/* No frame is written while this thread syncs, so a long sync fills the buffer and stops the shard.
+ * The disk therefore gets each full MiB at once. Errors are left for the sync to report. */
+static void start_writeback(const struct worker_log *log)
+{
+	static uint64_t started;
+	const struct wal_file *file = &log->writer.file;
+	const uint64_t end =
+		(words(log)->written - file->begin) / WRITEBACK_BYTES * WRITEBACK_BYTES;
+	if (mode(log) == FSYNC_EVERYSEC && file->fd >= 0 && end != started && end > 0)
+		(void)sync_file_range(file->fd, 0, (off_t)end, SYNC_FILE_RANGE_WRITE);
+	started = end;
+}
+
 /* False: the disk refuses, or a file is missing. */
 static bool work(struct worker_log *log)
 {
@@ -162,8 +177,10 @@ static bool work(struct worker_log *log)
 	log->writer.fill_bytes = mode(log) == FSYNC_ALWAYS && is_short ? FILL_BYTES : 0;
 	if (wal_write_committed(&log->writer) != 0)
 		return false;
-	if (!wants_sync(log, must_sync))
+	if (!wants_sync(log, must_sync)) {
+		start_writeback(log);
 		return true;
+	}
 	if (wal_sync(&log->writer) != 0)
 		return false;
 	log->synced_ns = clock_mono_ns();
