@@ -61,6 +61,10 @@ LOADS = {
     "hget": Load("HGET", [b"HGET", b"hash:" + RANDOM, b"field3"], bulk(VALUE[:32])),
     "get": Load("GET", [b"GET", b"key:" + RANDOM], bulk(VALUE)),
     "set": Load("SET", [b"SET", b"key:" + RANDOM, VALUE], b"+OK\r\n"),
+    "incr": Load("INCR", [b"INCR", b"counter:" + RANDOM], b":1\r\n"),
+    "hset": Load("HSET", [b"HSET", b"hash:" + RANDOM, b"field3", VALUE[:32]], b":0\r\n"),
+    "sadd": Load("SADD", [b"SADD", b"set:" + RANDOM, b"member"], b":0\r\n"),
+    "zadd": Load("ZADD", [b"ZADD", b"sorted:" + RANDOM, RANDOM, b"member00"], b":0\r\n", SORTED_SETS),
     "bigset": Load("SET of 16 KiB", [b"SET", b"big:" + RANDOM, b"x" * 16384], b"+OK\r\n", 1000),
     "set100k": Load("SET of 100 kB", [b"SET", b"medium:" + RANDOM, LARGE[:100_000]], b"+OK\r\n", 200),
     "set2m": Load("SET of 2 MB", [b"SET", b"large:" + RANDOM, LARGE], b"+OK\r\n", LARGE_KEYS),
@@ -88,6 +92,7 @@ class Row(NamedTuple):
 
 
 ROWS = [Row("get", 50, 16), Row("set", 50, 16), Row("hget", 50, 16), Row("mget", 50, 16), Row("eval", 50, 16),
+        Row("incr", 50, 16), Row("hset", 50, 16), Row("sadd", 50, 16), Row("zadd", 50, 16), Row("zrange", 50, 16),
         Row("get", 50, 1), Row("set", 50, 1), Row("hget", 50, 1), Row("bigset", 50, 1), Row("undeclared", 50, 1),
         Row("set", 8, 1), Row("zrange", 8, 1), Row("multi", 8, 1), Row("set100k", 8, 1), Row("set2m", 8, 1), Row("get2m", 8, 1),
         Row("set", 1, 100), Row("eval", 1, 100), Row("fcall", 1, 100), Row("twokeys", 1, 32), Row("lmove", 1, 32),
@@ -104,6 +109,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
                         help="of the sweep, or of shapes: " + " ".join(row.name for row in ROWS))
     parser.add_argument("--peers", default=",".join(PEERS), help="of shapes and the sweep (default: %(default)s)")
     parser.add_argument("--set", action="append", default=[], metavar="NAME=VALUE", help="a Bulkhead setting, for applications, shapes and the sweep")
+    parser.add_argument("--acl", default="", metavar="RULES", help="of the default user on all servers, for shapes and the sweep")
     parser.add_argument("--module", action="append", default=[], metavar="PEER=PATH",
                         help="a module that redis or valkey loads, so that the sweep can compare JSON or filters")
     parser.add_argument("--wal", action="store_true", help="run shapes and the sweep with the WAL or AOF at everysec")
@@ -143,9 +149,9 @@ def fill(bench: ModuleType, server: Any, rows: list[Row]) -> None:
     loads = {row.load for row in rows}
     fills: list[tuple[set[str], int, Callable[[int], list[bytes]]]] = [
         ({"get", "mget", "set"}, KEYS, lambda i: [b"SET", b"key:%012d" % i, VALUE]),
-        ({"hget"}, KEYS, lambda i: [b"HSET", b"hash:%012d" % i, *fields]),
+        ({"hget", "hset"}, KEYS, lambda i: [b"HSET", b"hash:%012d" % i, *fields]),
         ({"get2m"}, LARGE_KEYS, lambda i: [b"SET", b"large:%012d" % i, LARGE]),
-        ({"zrange"}, SORTED_SETS, lambda i: [b"ZADD", b"sorted:%012d" % i, *members]),
+        ({"zrange", "zadd"}, SORTED_SETS, lambda i: [b"ZADD", b"sorted:%012d" % i, *members]),
         ({"copy"}, 1, lambda _: [b"SET", b"{a}from", VALUE]),
         ({"fcall"}, 1, lambda _: [b"FUNCTION", b"LOAD", LIBRARY])]
     for users, count, command in fills:
@@ -237,6 +243,8 @@ def start_servers(bench: ModuleType, options: argparse.Namespace, stack: context
     for name in [None, *names]:
         servers.append(start_peer(bench, name, fsync, options.module) if name else bench.bulkhead(options, fsync, settings=settings))
         stack.callback(servers[-1].stop)
+        if options.acl and (reply := servers[-1].call("ACL", "SETUSER", "default", *options.acl.split())) != "OK":
+            sys.exit(f"--acl: {reply}")
     return servers
 
 
