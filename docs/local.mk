@@ -66,7 +66,6 @@ EXTRA_DIST += \
 	docs/adr/0018-a-log-of-effects-per-shard.md \
 	docs/adr/0019-checkpoints-follow.md \
 	docs/adr/0020-users-travel-like-settings.md \
-	docs/adr/0021-a-checkpoint-shortens-the-log.md \
 	docs/adr/0022-an-export-is-a-cold-start.md \
 	docs/adr/0023-shards-are-divided-at-a-start.md \
 	docs/adr/0024-an-archive-is-the-log-somewhere-else.md \
@@ -89,7 +88,6 @@ EXTRA_DIST += \
 	docs/adr/0046-read-newer-formats-write-the-oldest.md \
 	docs/adr/0047-follow-and-shadow-a-redis.md \
 	docs/adr/0049-avoid-wake-ups.md \
-	docs/adr/0050-dict-slots-are-arena-offsets.md \
 	docs/adr/0053-membership-by-gossip.md \
 	docs/adr/0054-causal-mode-by-cuts-and-rounds.md \
 	docs/adr/0055-audits-compare-keys-that-nobody-wrote.md \
@@ -111,14 +109,11 @@ EXTRA_DIST += \
 	docs/adr/0087-reads-are-shared-as-hints.md \
 	docs/adr/0088-streams-of-redis-8.md \
 	docs/adr/0089-more-databases-on-standalone-nodes.md \
-	docs/adr/0091-compression-belongs-to-the-archive-session.md \
 	docs/adr/0092-spans-pass-through-a-lossy-ring.md \
 	docs/adr/0097-raft-over-cuts.md \
 	docs/adr/0098-replies-wait-for-a-committed-cut.md \
 	docs/adr/0107-workers-suspend-sched-batch.md \
 	docs/adr/0108-one-way-to-end-a-connection.md \
-	docs/adr/0109-undo-an-unfinished-conversion.md \
-	docs/adr/0110-saved-passwords-follow-requirepass.md \
 	docs/adr/0114-leases-overtake-data.md \
 	docs/adr/0117-a-placement-rule-belongs-to-the-dataset.md \
 	docs/adr/0118-connections-are-packed.md \
@@ -138,22 +133,14 @@ EXTRA_DIST += \
 	docs/adr/0132-vectors-are-searched-by-their-codes.md \
 	docs/adr/0133-the-client-takes-a-drop-to-each-primary.md \
 	docs/adr/0134-the-latest-write-decides-while-replication-is-paused.md \
-	docs/adr/0135-shards-evict-for-each-other-at-node-memory.md \
-	docs/adr/0137-an-export-divides-effects-by-key.md \
 	docs/adr/0138-a-member-waits-for-the-clusters-users.md \
-	docs/adr/0140-a-node-holds-its-programs.md \
 	docs/adr/0141-a-search-in-multi-runs-before-or-after-it.md \
 	docs/adr/0142-the-shipped-programs-run-under-a-seeded-scheduler.md \
 	docs/adr/0143-state-sync-merges-a-diff.md \
 	docs/adr/0145-a-large-write-travels-in-pieces-or-by-reference.md \
-	docs/adr/0147-memory-is-reserved-in-one-ledger.md \
-	docs/adr/0148-a-transaction-is-compacted.md \
-	docs/adr/0149-workers-ask-the-kernel-before-a-pop.md \
 	docs/adr/0150-commands-follow-their-proxys-earlier-ones.md \
 	docs/adr/0151-one-table-of-holds.md \
-	docs/adr/0153-one-function-resolves-settings-and-users.md \
 	docs/adr/0154-the-supervisor-writes-the-audit-log.md \
-	docs/adr/0155-the-running-release-checks-the-data-format.md \
 	docs/adr/0158-peers-acknowledge-definitions.md \
 	docs/adr/0248-a-diverged-node-takes-the-primarys-copy.md \
 	docs/adr/0249-unsent-writes-are-replayed-by-an-operator.md \
@@ -168,7 +155,6 @@ EXTRA_DIST += \
 	docs/adr/0204-groups-are-made-during-the-match.md \
 	docs/adr/0205-metadata-is-compressed-not-dropped.md \
 	docs/adr/0207-a-document-travels-as-stretches-of-one-walk.md \
-	docs/adr/0208-small-collections-have-no-spare-room.md \
 	docs/adr/0210-copies-of-a-large-element-are-mapped-from-disk.md \
 	docs/adr/0216-data-that-nobody-waited-for.md \
 	docs/adr/0230-without-a-wal-the-node-fails-as-a-whole.md \
@@ -180,9 +166,7 @@ EXTRA_DIST += \
 	docs/adr/0260-a-partition-with-one-writer-is-plain.md \
 	docs/adr/0261-commands-are-handled-in-batches.md \
 	docs/adr/0206-packages-are-built-with-a-profile.md \
-	docs/adr/0162-eviction-aims-at-an-allowance.md \
 	docs/adr/0163-an-index-that-lags-holds-its-own-writers.md \
-	docs/adr/0164-the-kernel-marks-a-dead-worker.md \
 	docs/adr/0165-changes-of-an-index-are-united.md \
 	docs/adr/0166-leading-commands-of-a-transaction-run-first.md \
 	docs/adr/0167-a-start-checks-the-clock-with-the-peers.md \
