@@ -104,14 +104,12 @@ EXTRA_DIST += \
 	docs/adr/0076-catch-up-before-serving.md \
 	docs/adr/0078-sentinel-in-the-proxies-and-a-relay-process.md \
 	docs/adr/0082-history-is-dropped-without-agreement.md \
-	docs/adr/0084-state-sync-copies-a-partition-in-pieces.md \
 	docs/adr/0086-a-cluster-has-a-generated-id.md \
 	docs/adr/0087-reads-are-shared-as-hints.md \
 	docs/adr/0088-streams-of-redis-8.md \
 	docs/adr/0089-more-databases-on-standalone-nodes.md \
 	docs/adr/0092-spans-pass-through-a-lossy-ring.md \
 	docs/adr/0097-raft-over-cuts.md \
-	docs/adr/0098-replies-wait-for-a-committed-cut.md \
 	docs/adr/0107-workers-suspend-sched-batch.md \
 	docs/adr/0108-one-way-to-end-a-connection.md \
 	docs/adr/0114-leases-overtake-data.md \
@@ -132,7 +130,6 @@ EXTRA_DIST += \
 	docs/adr/0131-indexes-are-updated-in-place.md \
 	docs/adr/0132-vectors-are-searched-by-their-codes.md \
 	docs/adr/0133-the-client-takes-a-drop-to-each-primary.md \
-	docs/adr/0134-the-latest-write-decides-while-replication-is-paused.md \
 	docs/adr/0138-a-member-waits-for-the-clusters-users.md \
 	docs/adr/0141-a-search-in-multi-runs-before-or-after-it.md \
 	docs/adr/0142-the-shipped-programs-run-under-a-seeded-scheduler.md \
@@ -141,20 +138,14 @@ EXTRA_DIST += \
 	docs/adr/0150-commands-follow-their-proxys-earlier-ones.md \
 	docs/adr/0151-one-table-of-holds.md \
 	docs/adr/0154-the-supervisor-writes-the-audit-log.md \
-	docs/adr/0158-peers-acknowledge-definitions.md \
 	docs/adr/0248-a-diverged-node-takes-the-primarys-copy.md \
-	docs/adr/0249-unsent-writes-are-replayed-by-an-operator.md \
 	docs/adr/0161-one-table-of-operations.md \
 	docs/adr/0170-query-extras-cost-nothing-unless-used.md \
-	docs/adr/0187-a-term-orders-definitions.md \
-	docs/adr/0196-a-revocation-holds-against-concurrent-changes.md \
 	docs/adr/0200-the-search-process-saves-its-indexes.md \
 	docs/adr/0201-old-fields-answer-during-alter.md \
 	docs/adr/0202-a-cursor-makes-its-pages-when-they-are-read.md \
 	docs/adr/0203-pipelined-searches-share-a-round-trip.md \
 	docs/adr/0204-groups-are-made-during-the-match.md \
-	docs/adr/0205-metadata-is-compressed-not-dropped.md \
-	docs/adr/0207-a-document-travels-as-stretches-of-one-walk.md \
 	docs/adr/0210-copies-of-a-large-element-are-mapped-from-disk.md \
 	docs/adr/0216-data-that-nobody-waited-for.md \
 	docs/adr/0230-without-a-wal-the-node-fails-as-a-whole.md \
@@ -162,15 +153,11 @@ EXTRA_DIST += \
 	docs/adr/0241-replies-wait-for-lagging-parts.md \
 	docs/adr/0245-unwritten-frames-are-mirrored.md \
 	docs/adr/0253-wait-confirms-a-position-in-one-history.md \
-	docs/adr/0254-no-node-leads-while-a-member-is-ahead.md \
 	docs/adr/0260-a-partition-with-one-writer-is-plain.md \
 	docs/adr/0261-commands-are-handled-in-batches.md \
 	docs/adr/0206-packages-are-built-with-a-profile.md \
 	docs/adr/0163-an-index-that-lags-holds-its-own-writers.md \
-	docs/adr/0165-changes-of-an-index-are-united.md \
 	docs/adr/0166-leading-commands-of-a-transaction-run-first.md \
-	docs/adr/0167-a-start-checks-the-clock-with-the-peers.md \
-	docs/adr/0168-a-new-node-asks-all-members-first.md \
 	docs/adr/0171-every-replica-is-a-prefix.md \
 	docs/adr/0188-a-large-removal-is-a-range.md \
 	docs/adr/README.md \
