@@ -142,9 +142,7 @@ EXTRA_DIST += \
 	docs/adr/0161-one-table-of-operations.md \
 	docs/adr/0170-query-extras-cost-nothing-unless-used.md \
 	docs/adr/0200-the-search-process-saves-its-indexes.md \
-	docs/adr/0201-old-fields-answer-during-alter.md \
 	docs/adr/0202-a-cursor-makes-its-pages-when-they-are-read.md \
-	docs/adr/0203-pipelined-searches-share-a-round-trip.md \
 	docs/adr/0204-groups-are-made-during-the-match.md \
 	docs/adr/0210-copies-of-a-large-element-are-mapped-from-disk.md \
 	docs/adr/0216-data-that-nobody-waited-for.md \
@@ -156,7 +154,6 @@ EXTRA_DIST += \
 	docs/adr/0260-a-partition-with-one-writer-is-plain.md \
 	docs/adr/0261-commands-are-handled-in-batches.md \
 	docs/adr/0206-packages-are-built-with-a-profile.md \
-	docs/adr/0163-an-index-that-lags-holds-its-own-writers.md \
 	docs/adr/0166-leading-commands-of-a-transaction-run-first.md \
 	docs/adr/0171-every-replica-is-a-prefix.md \
 	docs/adr/0188-a-large-removal-is-a-range.md \
