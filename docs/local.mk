@@ -201,7 +201,6 @@ EXTRA_DIST += \
 	docs/internals/SANDBOX.md \
 	docs/internals/SHM-LAYOUT.md \
 	docs/internals/TERMS.md \
-	docs/internals/THRESHOLDS.md \
 	docs/internals/WAL.md \
 	docs/internals/SIMULATOR.md \
 	docs/internals/models.md \
