@@ -1,5 +1,5 @@
 /* A worker without work sleeps in its event loop. Meanwhile a proxy may answer a WATCH for it, so
- * whatever wakes it, it first runs the quiet requests (PROTOCOLS 3, "WATCH").
+ * whatever wakes it, it first registers such watches (PROTOCOLS 3, "WATCH").
  *
  * A single client that sends pipelines waits for a wake-up in each of them, and leaves a CPU free
  * while it waits. Only for such a client does the worker poll before it sleeps: beside any other,
@@ -37,7 +37,7 @@ static void on_waking(struct ev_loop *loop, struct ev_check *check, int events)
 	ev_check_stop(loop, check);
 	set_resting(w, 0);
 	atomic_thread_fence(memory_order_seq_cst); /* pairs with quiet_is_resting() */
-	serve_quiet_requests(w);
+	serve_early_watches(w);
 }
 
 void rest_start(struct worker *w)

@@ -6,6 +6,7 @@ import time
 
 import pytest
 
+from harness import await_event
 from support.processes import stopped
 from support.wires import call, connect, run
 
@@ -17,9 +18,9 @@ def commit(wire):
     return run(wire, ("MULTI",), ("INCR", "commits"), ("EXEC",))[-1] is not None
 
 
-def start(make_cluster):
+def start(make_cluster, **settings):
     """Returns the node, a frequent watcher, and a client of another proxy."""
-    node = make_cluster(**NODE)
+    node = make_cluster(**NODE | settings)
     (wire,), (other,) = connect(node, 1)
     for _ in range(FREQUENT):
         assert call(wire, "WATCH", "k") == "OK" and commit(wire)
@@ -28,10 +29,11 @@ def start(make_cluster):
 
 def watch_early(node, wire, meanwhile, before=lambda: None):
     """Calls `meanwhile` after a stopped worker's proxy has answered WATCH. Only a worker that was stopped at rest allows that."""
+    (shard,) = node.shards_of("k")
     for _ in range(50):
         before()
         time.sleep(0.003)
-        with stopped(node, "worker"):
+        with stopped(node, "worker", shard):
             wire.send("WATCH", "k")
             if select.select([wire.sock], [], [], 0.2)[0]:
                 assert wire.read() == "OK"
@@ -66,6 +68,18 @@ def test_an_expiry_before_the_worker_wakes_aborts(make_cluster):
 
     assert watch_early(node, wire, outlive_key, lambda: call(wire, "SET", "k", 1, "PX", 1000))
     time.sleep(0.1)
+    assert not commit(wire)
+
+
+def test_an_eviction_before_the_worker_wakes_aborts(make_cluster):
+    """Another shard fills the node meanwhile, and the watched key is the only one that may be evicted."""
+    node, wire, other = start(make_cluster, shards=2, maxmemory="20mb", maxmemory_policy="volatile-lru")
+    (shard,) = node.shards_of("k")
+    (filler,) = node.keys_on(1 - shard, 1)
+    call(wire, "SET", "k", 1, "EX", 1000)
+    assert watch_early(node, wire, lambda: call(other, "SETRANGE", filler, 30 << 20, "x")) > 0
+    await_event("the key is evicted", lambda: call(other, "EXISTS", "k") == 0)
+    call(other, "DEL", filler)
     assert not commit(wire)
 
 

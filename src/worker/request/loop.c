@@ -62,8 +62,9 @@ static bool prepare(struct worker *w, struct link *l, const struct request_head 
 	       link_position(w, l)->applied == before;
 }
 
-/* Runs the records at the head of a ring for which no doorbell has rung. */
-static void serve_quiet(struct worker *w, struct link *l)
+/* Runs the records at the head of a ring for which no doorbell has rung. Unless it `may_write`, it
+ * stops at any that could change a key, such as a pop. */
+static void serve_quiet(struct worker *w, struct link *l, bool may_write)
 {
 	const uint64_t tail = request_reader_tail(&l->reader);
 	log_note_arrival(w);
@@ -72,8 +73,10 @@ static void serve_quiet(struct worker *w, struct link *l)
 		struct request_head head;
 		if (request_ring_next(&l->reader, tail, &position, &head) != RING_RECORD)
 			return;
-		const bool is_quiet = head.kind == REQUEST_SAMPLE ||
-				      (head.kind == REQUEST_SINGLE && (head.flags & REQUEST_QUIET));
+		const bool is_quiet =
+			head.kind == REQUEST_SAMPLE ||
+			(head.kind == REQUEST_SINGLE && (head.flags & REQUEST_QUIET) &&
+			 (may_write || serve_is_early_watch(&head)));
 		if (!is_quiet ||
 		    head.order > atomic_load_explicit(&w->page->done, memory_order_relaxed))
 			return;
@@ -87,14 +90,14 @@ static bool may_have_quiet(const struct worker *w, const struct link *l)
 	       (atomic_load(&w->proxypages[l->slot]->quiet_shards) >> w->index & 1);
 }
 
-void serve_quiet_requests(struct worker *w)
+void serve_early_watches(struct worker *w)
 {
 	for (unsigned i = 0; i < w->links_used; i++) {
 		if (!may_have_quiet(w, &w->links[i]))
 			continue;
 		w->last_ns = clock_mono_ns();
 		serve_look_around(w);
-		serve_quiet(w, &w->links[i]);
+		serve_quiet(w, &w->links[i], false);
 	}
 }
 
@@ -106,7 +109,7 @@ static void catch_up(struct worker *w, const struct link *next)
 	log_note_arrival(w);
 	for (unsigned i = 0; i < w->links_used; i++) {
 		if (&w->links[i] != next && may_have_quiet(w, &w->links[i]))
-			serve_quiet(w, &w->links[i]);
+			serve_quiet(w, &w->links[i], true);
 	}
 }
 

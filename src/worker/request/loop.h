@@ -5,7 +5,7 @@
 
 /* Runs what can be run now, bounded per link. Returns true if anything was done. */
 bool serve_turn(struct worker *w);
-/* Runs the requests at the heads of the rings for which no doorbell has rung. */
-void serve_quiet_requests(struct worker *w);
+/* Registers the WATCH commands that proxies may have answered already. Changes no key. */
+void serve_early_watches(struct worker *w);
 
 #endif

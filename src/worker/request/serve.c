@@ -443,7 +443,8 @@ static void serve(struct worker *w, struct link *l, const struct request_head *h
 		w->shard.is_importing = false;
 	serve_mark_open(w, l, position, &x);
 	w->shard.keeps_expired = serve_keeps_expired(w, &x);
-	w->room = upkeep_make_room(w);
+	if (!serve_is_early_watch(head)) /* it could evict the key before it is watched */
+		w->room = upkeep_make_room(w);
 	const bool is_exempt = w->log && log_exempts(w, &x) && publishes_earlier_replies(w, l);
 	struct attempt a = { w, l, head, position, &x, serve_admits(w, &x, head), is_exempt };
 	serve_set_origin(w, head);

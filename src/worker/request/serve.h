@@ -4,6 +4,12 @@
 
 #include "worker.h"
 
+/* Returns true for a WATCH that its proxy may have answered already (PROTOCOLS 3, "WATCH"). */
+static inline bool serve_is_early_watch(const struct request_head *head)
+{
+	return head->command == COMMAND_shard_watch && (head->flags & REQUEST_QUIET);
+}
+
 /* Runs the record at the link's applied position, whose head is `head`; is_void skips the
  * execution. */
 void serve_request(struct worker *w, struct link *l, const struct request_head *head,
