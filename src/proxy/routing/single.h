@@ -23,7 +23,7 @@ bool route_plain(struct route_sender *s, struct client *c, const struct keyed_ca
 /* The same for a script that is proved to stay on the shard of its keys. A connection's first
  * request is left to route(), which keeps it for a retry, and so is one that needs ACL rules. */
 bool route_plain_script(struct route_sender *s, struct client *c, const struct keyed_call *call);
-/* Like route_plain(), for a command outside a window. Returns false also if it is not such a command. */
+/* Like route_plain(), outside a window. Returns false also if it is not such a command. */
 bool route_plain_alone(struct client *c, const struct command *cmd, uint32_t argc,
 		       const struct arg *argv);
 
