@@ -7,6 +7,7 @@
 
 #include "bulkhead/base/fault.h"
 #include "bulkhead/base/list.h"
+#include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/base/spill.h"
 #include "bulkhead/effect/effect.h"
@@ -128,6 +129,14 @@ static void make_room(const struct wal *wal, const struct effect *e, uint64_t by
 		memory_enforce(wal->sh, 0, bytes + MIN(bytes, (uint64_t)JOURNAL_COPY_BYTES_MAX));
 }
 
+/* The heap keeps the pages of the blocks that a frame has outgrown, and no limit counts them. */
+static void return_outgrown(const struct shard *sh, size_t bytes)
+{
+	enum { ROOM_SHARE = 16 };
+	if (bytes > memory_room(sh) / ROOM_SHARE)
+		mem_trim();
+}
+
 static void emit(struct effect_sink *sink, const struct effect *e)
 {
 	static const struct wal_frame empty;
@@ -145,8 +154,11 @@ static void emit(struct effect_sink *sink, const struct effect *e)
 	if (frame->len == 0)
 		buf_append(frame, &empty, sizeof(empty));
 	const struct effect *logged = e->shorter != NULL ? e->shorter : e;
+	const size_t cap = frame->cap;
 	if (!stage(wal, logged))
 		effect_encode(logged, frame);
+	if (frame->cap != cap && cap > SHORT_FRAME_BYTES)
+		return_outgrown(wal->sh, cap);
 	if (wal->notes_keys)
 		unsynced_note(wal->sh, e);
 	wal->sh->page->log.changes++;
