@@ -171,7 +171,7 @@ def test_a_whole_transaction_whose_table_needs_the_slab(make_cluster, fault_prog
     assert wire.pipeline([("MULTI",), *INCREMENTS, ("EXEC",)])[-1] == list(range(1, 11))
 
 
-COUNT = "redis.call('INCR', KEYS[1]) if ARGV[1] == 'fail' then error('no') end while ARGV[1] == 'loop' do end return redis.call('GET', KEYS[1])"
+COUNT = "redis.call('INCR', KEYS[1]) if ARGV[1] == 'fail' then error('no') end for _ = 1, tonumber(ARGV[1]) or 0 do end return redis.call('GET', KEYS[1])"
 
 
 def start_with_script(make_cluster, **settings):
@@ -201,9 +201,23 @@ def test_an_endless_script_leaves_its_run(make_cluster):
     node.expect_errors("has been running")
     wire, admin = connect_one(node), connect_one(node)
     with stopped(node, "worker", 0):
-        pipeline(wire, *calls("", "", "", "", "loop", ""))
+        pipeline(wire, *calls("", "", "", "", 10**15, ""))
         for _ in range(3):
             call(admin, "PING")
     assert [wire.read() for _ in range(4)] == [b"2", b"3", b"4", b"5"]
     await_event("the script is killed", lambda: call(admin, "SCRIPT", "KILL") == "OK")
     assert codes([wire.read(), wire.read()]) == ["ERR", b"6"]
+
+
+@pytest.mark.real_time("cpu")
+def test_the_slow_log_names_only_the_slow_call_of_a_script(make_cluster):
+    """The time that the abandoned run has wasted is charged to no call. A busy machine can slow down any call, but not most times."""
+    node, calls = start_with_script(make_cluster, slowlog_log_slower_than=1500)
+    wire = connect_one(node)
+
+    def names_only_slow_call():
+        call(wire, "SLOWLOG", "RESET")
+        together(node, calls(*[""] * 8, 2 * 10**7))
+        return [entry[3][-1] for entry in call(wire, "SLOWLOG", "GET") if entry[3][0] == b"EVALSHA"] == [b"20000000"]
+
+    assert sum(names_only_slow_call() for _ in range(20)) > 10

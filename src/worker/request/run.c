@@ -260,6 +260,7 @@ void run_abandon(struct worker *w, struct link *l, uint64_t end)
 	else
 		tx_rollback(&w->shard);
 	l->alone_until = end;
+	w->last_ns = clock_mono_ns(); /* the first request is not charged for the others */
 	forget(&w->run);
 	ahead_rewind(&w->ahead);
 	serve_forget(w);

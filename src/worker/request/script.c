@@ -40,6 +40,8 @@
 #define STOP_PATIENCE_NS 1000000000ull
 /* What it gets before a change of primary cancels it. */
 #define CANCEL_PATIENCE_NS 100000000ull
+/* And before its run is rolled back, which wastes that time. */
+#define RUN_PATIENCE_NS 2000000ull
 
 #define ERR_CANCELLED \
 	"TRYAGAIN the script was cancelled because a failover or a planned stop was waiting for " \
@@ -166,9 +168,10 @@ static bool look(void *arg)
 	/* A long script is run again outside its group or run, where it holds up nothing that it
 	 * need not. */
 	uint64_t spent = now - w->script.begin_ns;
-	if ((w->group.link || w->run.count > 0) &&
-	    (spent >= SCRIPT_LONG_MS * 1000000ull || spent >= limit)) {
-		w->group.has_failed = w->group.link != NULL;
+	if (w->run.count > 0)
+		return spent >= RUN_PATIENCE_NS;
+	if (w->group.link && (spent >= SCRIPT_LONG_MS * 1000000ull || spent >= limit)) {
+		w->group.has_failed = true;
 		return true;
 	}
 	if (spent >= SCRIPT_LONG_MS * 1000000ull)
