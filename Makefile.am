@@ -61,6 +61,7 @@ include src/libexec/escrow/local.mk
 include src/libexec/export/local.mk
 include src/libexec/archive/local.mk
 include src/libexec/migrate/local.mk
+include src/libexec/trainer/local.mk
 include src/libexec/monitor/local.mk
 include src/libexec/relay/local.mk
 include src/libexec/tracer/local.mk

@@ -464,6 +464,8 @@ EXTRA_DIST += \
 	tests/fixtures/v4/standalone.tar.gz \
 	tests/fixtures/v5/README.md \
 	tests/fixtures/v5/sections.tar.gz \
+	tests/fixtures/v6/README.md \
+	tests/fixtures/v6/compressed.tar.gz \
 	tests/fuzz/filter_seeds.py \
 	tests/fuzz/rdb_seeds.py \
 	tests/fuzz/restore_seeds.py \
@@ -478,6 +480,7 @@ EXTRA_DIST += \
 	tests/bench/failover.py \
 	tests/bench/floor.py \
 	tests/bench/growth.py \
+	tests/bench/compressed_values.py \
 	tests/bench/hit_rate.py \
 	tests/bench/job_queue.js \
 	tests/bench/resharding_time.py \
@@ -737,6 +740,7 @@ EXTRA_DIST += \
 	tests/process/test_cgroup.py \
 	tests/process/test_checker.py \
 	tests/process/test_history_checkers.py \
+	tests/process/test_compression.py \
 	tests/process/test_config_files.py \
 	tests/process/test_config_releases.py \
 	tests/process/test_config_show.py \
@@ -941,6 +945,8 @@ EXTRA_DIST += \
 	tests/support/__init__.py \
 	tests/support/applications.py \
 	tests/support/archives.py \
+	tests/support/arena.py \
+	tests/support/pages.py \
 	tests/support/blocking.py \
 	tests/support/cgroups.py \
 	tests/support/cluster_archives.py \

@@ -114,9 +114,11 @@ static void remove_element(const struct object *o, struct slice member)
 
 static void copy_element(const struct element *el, void *arg)
 {
+	static struct expansion room;
 	const struct object *o = arg;
 	put_element(o, (struct slice){ el->member, el->member_len },
-		    value_of(o, el->value, el->value_len, &el->score), el->expire_ms, el->dot);
+		    value_of(o, element_value(el, &room), el->value_len, &el->score), el->expire_ms,
+		    el->dot);
 }
 
 void collection_copy(struct object *o, const struct entry *from)
@@ -133,7 +135,8 @@ static void note_element(const struct element *el, void *arg)
 {
 	const struct restamping *r = arg;
 	wire_put_bytes(r->elements, (struct slice){ el->member, el->member_len });
-	wire_put_bytes(r->elements, value_of(r->o, el->value, el->value_len, &el->score));
+	wire_put_bytes(r->elements,
+		       value_of(r->o, element_value(el, NULL), el->value_len, &el->score));
 	wire_put_varint(r->elements, el->expire_ms);
 }
 
@@ -282,12 +285,14 @@ static void visit_slot(const struct visit *v, struct slot *s)
 
 static void visit_element(const struct element *el, void *arg)
 {
+	static struct expansion room;
 	const struct visit *v = arg;
 	struct slot s = { .member = { el->member, el->member_len },
 			  .exists = true,
 			  .dot = el->dot,
 			  .expire_ms = el->expire_ms,
-			  .value = value_of(v->o, el->value, el->value_len, &el->score) };
+			  .value = value_of(v->o, element_value(el, &room), el->value_len,
+					    &el->score) };
 	visit_slot(v, &s);
 }
 

@@ -70,6 +70,8 @@ static const struct control_rule {
 	[CONTROL_ESCROW] = { sizeof(struct control_escrow), true },
 	[CONTROL_ESCROW_MADE] = { sizeof(struct control_escrow_made), false },
 	[CONTROL_LOADER] = { 0, true },
+	[CONTROL_TRAIN] = { 0, false },
+	[CONTROL_TRAINER] = { 0, true },
 	[CONTROL_HANDOVER] = { sizeof(struct control_handover), true },
 	[CONTROL_RESHARD] = { sizeof(struct control_reshard), false },
 	[CONTROL_RESHARD_FD] = { sizeof(struct control_reshard), true },

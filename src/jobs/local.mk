@@ -19,6 +19,7 @@ src_supervisor_libsupervisor_a_SOURCES += \
 	src/jobs/loader.c \
 	src/jobs/loader_wal.c \
 	src/jobs/migrators.c \
+	src/jobs/trainers.c \
 	src/jobs/operations.c \
 	src/jobs/relay.c \
 	src/jobs/reshard/builder.c \

@@ -35,20 +35,17 @@ enum note_kind {
 	NOTE_NO_LIBRARIES,    /* what was told of libraries is void */
 	NOTE_LIBRARY,         /* struct note_library and its data */
 	NOTE_LIBRARY_VERSION, /* struct note_library_version and the name */
-	NOTE_RANGE, /* struct note_range, and a FLUSH or SWAPDB of only those partitions */
+	NOTE_RANGE,      /* struct note_range, and a FLUSH or SWAPDB of only those partitions */
+	NOTE_DICTIONARY, /* struct note_dictionary and its bytes */
+	NOTE_COMPRESSED, /* a dictionary's id, and an IMAGE_SET or HASH_SET of such a value */
 };
 
 #define UNKNOWN_RECORD \
 	"is unknown to this release; if a newer one wrote it, the file is intact, so start that"
 
 #define CHECKPOINT_MAGIC 0x3174706b63484275ull
-/* Version 2 adds replication metadata; only members of a cluster write it. Version 3 adds
- * a placement rule that is not empty. */
-enum {
-	CHECKPOINT_VERSION = 1,
-	CHECKPOINT_VERSION_REPLICATED = 2,
-	CHECKPOINT_VERSION_COLOCATED = 3
-};
+/* Version 2 has added replication metadata, 3 the placement rule, and 4 compressed values. */
+enum { CHECKPOINT_VERSION = 4 };
 
 struct note_begin {
 	uint64_t magic;
@@ -80,6 +77,20 @@ struct note_library_version {
 struct note_library {
 	uint32_t name_len, code_len, functions;
 };
+
+struct note_dictionary {
+	struct dictionary_origin origin;
+	uint64_t is_current;
+};
+
+/* These take the bytes of a note, and return false if they are invalid. The first runs in the open
+ * transaction. The last returns the plain effect and the value as `sh` is to store it, which both
+ * last until its next call. */
+bool checkpoint_load_dictionary(struct shard *sh, const uint8_t *p, uint32_t n);
+bool checkpoint_decode_compressed(const uint8_t *p, uint32_t n, uint64_t *ret_id,
+				  struct effect *ret);
+bool checkpoint_expand(const struct shard *sh, const uint8_t *p, uint32_t n, struct effect *ret,
+		       struct compressed *ret_stored);
 
 /* Returns the number of visible keys in the partitions `first` to `last`. */
 uint64_t checkpoint_count_keys(const struct shard *sh, unsigned first, unsigned last);
@@ -153,7 +164,8 @@ struct checkpoint {
 	unsigned postponed_count, markers;
 	uint64_t libraries_seen; /* scripts.library_changes when they were begun */
 	unsigned passes;
-	struct buf libraries; /* pointers to those that are still to be written */
+	struct buf libraries;    /* pointers to those that are still to be written */
+	struct buf dictionaries; /* the ids of those that have been written */
 	/* the running step */
 	struct buf *out;
 	size_t block, begin; /* where in `out` the block begins; where what is not heard does */
@@ -167,6 +179,8 @@ struct checkpoint {
 
 /* Appends a record. */
 void checkpoint_tell(struct checkpoint *c, const struct effect *e);
+/* The same for an effect that lacks its value, which is compressed. */
+void checkpoint_tell_compressed(struct checkpoint *c, struct effect e, struct compressed value);
 /* Replaces the buffer's contents by the name. A long one goes to the spill file. */
 void checkpoint_keep_name(struct buf *b, const void *name, size_t len);
 void checkpoint_note(struct checkpoint *c, enum note_kind kind, const void *a, size_t a_len,

@@ -31,6 +31,8 @@ enum {
 	AMPLE_COPIES = 4,         /* of a record, in free memory */
 };
 
+_Static_assert((int)COMPRESS_BYTES_MAX <= (int)WHOLE_STRING_MAX, "no pieces are compressed");
+
 /* ---- blocks ---- */
 
 static void open_block(struct checkpoint *c)
@@ -421,7 +423,10 @@ static bool write_image(struct checkpoint *c, unsigned db, unsigned partition,
 	set.count = image.dot_count << IMAGE_DOTS_SHIFT | image.type_enc;
 	set.value = image.bytes;
 	set.value_len = image.len + image.dot_count * sizeof(uint64_t);
-	checkpoint_tell(c, &set);
+	if (image.compressed.bytes != NULL)
+		checkpoint_tell_compressed(c, set, image.compressed);
+	else
+		checkpoint_tell(c, &set);
 	return true;
 }
 
@@ -549,14 +554,12 @@ static void write_begin(struct checkpoint *c)
 	const char *rule = colocate_current.text;
 	struct note_begin begin = {
 		.magic = CHECKPOINT_MAGIC,
-		.version = is_replicated ? CHECKPOINT_VERSION_REPLICATED : CHECKPOINT_VERSION,
+		.version = CHECKPOINT_VERSION,
 		.shard = c->shard,
 		.shards = c->shards,
 		.rule_crc = crc32c(0, rule, strlen(rule)),
 		.begun_ms = c->sh->now_ms,
 	};
-	if (rule[0] != '\0')
-		begin.version = CHECKPOINT_VERSION_COLOCATED;
 	checkpoint_note(c, NOTE_BEGIN, &begin, sizeof(begin), rule, strlen(rule));
 	c->has_begun = true;
 	if (is_replicated) {
@@ -675,6 +678,7 @@ void checkpoint_end(struct checkpoint *c)
 	buf_free(&c->value.state);
 	buf_free(&c->value.name);
 	buf_free(&c->libraries);
+	buf_free(&c->dictionaries);
 	buf_free(&c->scratch);
 	buf_free(&c->found);
 	mem_free(c);

@@ -3,6 +3,7 @@
 
 #include "bulkhead/base/colocate.h"
 #include "bulkhead/base/hash.h"
+#include "bulkhead/base/scratch.h"
 #include "bulkhead/effect/effect.h"
 #include "bulkhead/store/mutate.h"
 #include "bulkhead/store/tx.h"
@@ -36,8 +37,8 @@ static bool read_begin(struct checkpoint_reader *r, const uint8_t *p, uint32_t n
 	if (r->has_begun || n < sizeof(begin))
 		return damaged(r, "unexpected header record");
 	memcpy(&begin, p, sizeof(begin));
-	if (begin.magic != CHECKPOINT_MAGIC || begin.version < CHECKPOINT_VERSION ||
-	    begin.version > CHECKPOINT_VERSION_COLOCATED)
+	if (begin.magic != CHECKPOINT_MAGIC || begin.version == 0 ||
+	    begin.version > CHECKPOINT_VERSION)
 		return damaged(r, "unsupported checkpoint format");
 	if (n - sizeof(begin) != strlen(colocate_current.text) ||
 	    memcmp(p + sizeof(begin), colocate_current.text, n - sizeof(begin)) != 0)
@@ -143,6 +144,57 @@ static bool read_range(struct checkpoint_reader *r, const uint8_t *p, uint32_t n
 	return apply_to_range(r, &e, range);
 }
 
+/* ---- effects ---- */
+
+static bool apply_to_dbs(struct checkpoint_reader *r, const struct effect *e)
+{
+	if (e->kind == EFFECT_MEMBERSHIP || e->kind == EFFECT_CUT)
+		return effect_apply(r->sh, e);
+	return apply_to_range(r, e, (struct note_range){ 0, BH_PARTITIONS - 1 });
+}
+
+static bool take_effect(struct checkpoint_reader *r, const struct effect *e, const void *bytes,
+			size_t len)
+{
+	if (r->observe != NULL)
+		r->observe(r->arg, &(struct stored_effect){ e, bytes, len, 0, BH_PARTITIONS - 1 });
+	if (e->partition == EFFECT_ALL_PARTITIONS)
+		return apply_to_dbs(r, e);
+	if (partition_shard(e->partition, r->facts.shards) != r->facts.shard)
+		return damaged(r, "a key of another shard");
+	if (e->partition < r->first || e->partition > r->last)
+		return true;
+	return effect_apply(r->sh, e) ||
+	       damaged(r, "a record is inconsistent with earlier records");
+}
+
+static bool read_effect(struct checkpoint_reader *r, const uint8_t **at, const uint8_t *end)
+{
+	struct effect e;
+	const size_t used = effect_decode(*at, (size_t)(end - *at), &e);
+	if (used == 0 || !r->has_begun)
+		return damaged(r, "malformed record");
+	*at += used;
+	return take_effect(r, &e, *at - used, used);
+}
+
+/* An observer gets the plain effect. */
+static bool read_compressed(struct checkpoint_reader *r, const uint8_t *p, uint32_t n)
+{
+	static struct scratch_buf encoded;
+	struct buf *plain = scratch_buffer(&encoded);
+	struct effect e;
+	if (!checkpoint_expand(r->sh, p, n, &e, &r->sh->compression.given))
+		return damaged(r, "corrupt compressed value");
+	if (r->observe != NULL)
+		effect_encode(&e, plain);
+	const bool is_taken = take_effect(r, &e, plain->data, plain->len);
+	r->sh->compression.given = (struct compressed){ 0 };
+	return is_taken;
+}
+
+/* ---- notes ---- */
+
 static bool read_note(struct checkpoint_reader *r, const uint8_t **at, const uint8_t *end)
 {
 	struct note note;
@@ -169,37 +221,14 @@ static bool read_note(struct checkpoint_reader *r, const uint8_t **at, const uin
 		return read_library_version(r, p, note.bytes);
 	case NOTE_RANGE:
 		return read_range(r, p, note.bytes);
+	case NOTE_DICTIONARY:
+		return checkpoint_load_dictionary(r->sh, p, note.bytes) ||
+		       damaged(r, "corrupt compression dictionary");
+	case NOTE_COMPRESSED:
+		return read_compressed(r, p, note.bytes);
 	default:
 		return damaged(r, "a record with a valid checksum " UNKNOWN_RECORD);
 	}
-}
-
-/* ---- effects ---- */
-
-static bool apply_to_dbs(struct checkpoint_reader *r, const struct effect *e)
-{
-	if (e->kind == EFFECT_MEMBERSHIP || e->kind == EFFECT_CUT)
-		return effect_apply(r->sh, e);
-	return apply_to_range(r, e, (struct note_range){ 0, BH_PARTITIONS - 1 });
-}
-
-static bool read_effect(struct checkpoint_reader *r, const uint8_t **at, const uint8_t *end)
-{
-	struct effect e;
-	size_t used = effect_decode(*at, (size_t)(end - *at), &e);
-	if (used == 0 || !r->has_begun)
-		return damaged(r, "malformed record");
-	if (r->observe != NULL)
-		r->observe(r->arg, &(struct stored_effect){ &e, *at, used, 0, BH_PARTITIONS - 1 });
-	*at += used;
-	if (e.partition == EFFECT_ALL_PARTITIONS)
-		return apply_to_dbs(r, &e);
-	if (partition_shard(e.partition, r->facts.shards) != r->facts.shard)
-		return damaged(r, "a key of another shard");
-	if (e.partition < r->first || e.partition > r->last)
-		return true;
-	return effect_apply(r->sh, &e) ||
-	       damaged(r, "a record is inconsistent with earlier records");
 }
 
 /* ---- blocks ---- */
@@ -232,6 +261,7 @@ static enum checkpoint_read read_block(struct checkpoint_reader *r, const uint8_
 	struct reading rd = { .r = r, .p = p, .end = p + n };
 	tx_begin(r->sh);
 	bool has_room = tx_try(r->sh, read_records, &rd) == TX_SHORT_OF_NOTHING;
+	r->sh->compression.given = (struct compressed){ 0 };
 	if (!has_room || !rd.is_good)
 		tx_rollback(r->sh);
 	if (!has_room)

@@ -4,6 +4,7 @@ LOG_LIBS = src/log/liblog.a $(EFFECT_LIBS)
 src_log_liblog_a_SOURCES = \
 	src/log/buffer.c \
 	src/log/checkpoint.c \
+	src/log/checkpoint_compressed.c \
 	src/log/checkpoint_libraries.c \
 	src/log/checkpoint_postponed.c \
 	src/log/checkpoint_read.c \

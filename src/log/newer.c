@@ -33,8 +33,8 @@ static uint32_t newer_checkpoint(int fd)
 	bool is_whole;
 
 	if (pread(fd, &first, sizeof(first), 0) != sizeof(first) ||
-	    first.begin.magic != CHECKPOINT_MAGIC ||
-	    first.begin.version <= CHECKPOINT_VERSION_COLOCATED || head->bytes > BLOCK_BYTES_MAX)
+	    first.begin.magic != CHECKPOINT_MAGIC || first.begin.version <= CHECKPOINT_VERSION ||
+	    head->bytes > BLOCK_BYTES_MAX)
 		return 0;
 	block = mem_alloc((size_t)head->bytes + 1);
 	is_whole = pread(fd, block, head->bytes, sizeof(*head)) == head->bytes &&

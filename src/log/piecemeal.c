@@ -90,7 +90,10 @@ static void tell_element(const struct element *el, void *arg)
 	t->effect.value_len = el->value_len;
 	t->effect.expire_ms = el->expire_ms;
 	t->effect.score = el->score;
-	checkpoint_tell(t->c, &t->effect);
+	if (el->compressed.bytes != NULL)
+		checkpoint_tell_compressed(t->c, t->effect, el->compressed);
+	else
+		checkpoint_tell(t->c, &t->effect);
 }
 
 bool piecemeal_write_elements(struct checkpoint *c, const struct effect *base,

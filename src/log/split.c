@@ -3,6 +3,7 @@
  *   FLUSH, SWAPDB       concern only the source's partitions, since the target's other sources
  *                       reach them at another time: NOTE_RANGE
  *   function libraries  are the same on all shards, so a target takes its first source's
+ *   dictionaries        go to all of the source's targets
  *   membership, cut     are joined at the end, as when a start reshards
  *
  * With another placement rule, every target has all sources, and each effect is encoded again with
@@ -20,13 +21,20 @@
 #include "bulkhead/effect/effect.h"
 #include "checkpoint-local.h"
 
+/* An effect on a key that may change its partition. */
+struct moving {
+	struct effect effect;
+	bool is_compressed;
+	uint64_t dictionary;
+};
+
 struct split {
 	unsigned sources, targets;
 	struct colocate_rule source_rule, target_rule;
 	bool moves_keys; /* those differ */
 	bool is_outdated;
 	unsigned voided_membership; /* the bits that no target may have */
-	struct buf moving; /* the block's struct effect, while the sources' rule is in use */
+	struct buf moving; /* the block's struct moving, while the sources' rule is in use */
 	struct split_source {
 		unsigned index;
 		struct shard_range targets;
@@ -107,10 +115,7 @@ static bool take_begin(struct split *s, struct split_source *from, const uint8_t
 	from->has_begun = true;
 	const char *rule = s->target_rule.text;
 	begin.shards = s->targets;
-	if (s->moves_keys) {
-		begin.version = rule[0] != '\0' ? CHECKPOINT_VERSION_COLOCATED : CHECKPOINT_VERSION;
-		begin.rule_crc = crc32c(0, rule, strlen(rule));
-	}
+	begin.rule_crc = crc32c(0, rule, strlen(rule));
 	for (begin.shard = from->targets.first; begin.shard <= from->targets.last; begin.shard++) {
 		struct split_target *t = &s->target[begin.shard];
 		if (t->has_begun)
@@ -120,6 +125,33 @@ static bool take_begin(struct split *s, struct split_source *from, const uint8_t
 		buf_append(&t->records, &begin, sizeof(begin));
 		buf_append_str(&t->records, rule);
 	}
+	return true;
+}
+
+static bool take_moving(struct split *s, const struct moving *m)
+{
+	const struct effect *e = &m->effect;
+	s->is_outdated = e->kind == EFFECT_FLUSH || e->kind == EFFECT_SWAPDB;
+	if (s->is_outdated || e->key == NULL || e->db >= BH_DBS)
+		return false;
+	buf_append(&s->moving, m, sizeof(*m));
+	return true;
+}
+
+/* `p` and `len` are the whole note. */
+static bool take_compressed(struct split *s, const struct split_source *from, const uint8_t *p,
+			    size_t len)
+{
+	struct moving m = { .is_compressed = true };
+	if (!checkpoint_decode_compressed(p + sizeof(struct note),
+					  (uint32_t)(len - sizeof(struct note)), &m.dictionary,
+					  &m.effect))
+		return false;
+	if (s->moves_keys)
+		return take_moving(s, &m);
+	if (partition_shard(m.effect.partition, s->sources) != from->index)
+		return false;
+	buf_append(&s->target[partition_shard(m.effect.partition, s->targets)].records, p, len);
 	return true;
 }
 
@@ -150,6 +182,12 @@ static size_t take_note(struct split *s, struct split_source *from, const uint8_
 				buf_append(&s->target[i].records, p, len);
 		}
 		return len;
+	case NOTE_DICTIONARY:
+		for (unsigned i = from->targets.first; i <= from->targets.last; i++)
+			buf_append(&s->target[i].records, p, len);
+		return len;
+	case NOTE_COMPRESSED:
+		return take_compressed(s, from, p, len) ? len : 0;
 	case NOTE_RANGE: /* no worker writes one */
 		break;
 	}
@@ -173,22 +211,25 @@ static void pass_to_all(struct split *s, const struct split_source *from, bool i
 	}
 }
 
-static bool take_moving(struct split *s, const struct effect *e)
-{
-	s->is_outdated = e->kind == EFFECT_FLUSH || e->kind == EFFECT_SWAPDB;
-	if (s->is_outdated || e->key == NULL || e->db >= BH_DBS)
-		return false;
-	buf_append(&s->moving, e, sizeof(*e));
-	return true;
-}
-
 static void pass_moving(struct split *s)
 {
-	for (size_t at = 0; at < s->moving.len; at += sizeof(struct effect)) {
-		struct effect *e = (struct effect *)(void *)(s->moving.data + at);
+	struct buf encoded = { 0 };
+	for (size_t at = 0; at < s->moving.len; at += sizeof(struct moving)) {
+		struct moving *m = (struct moving *)(void *)(s->moving.data + at);
+		struct effect *e = &m->effect;
 		e->partition = (uint16_t)key_partition(e->key, e->key_len);
-		effect_encode(e, &s->target[partition_shard(e->partition, s->targets)].records);
+		struct split_target *t = &s->target[partition_shard(e->partition, s->targets)];
+		if (!m->is_compressed) {
+			effect_encode(e, &t->records);
+			continue;
+		}
+		buf_clear(&encoded);
+		buf_append(&encoded, &m->dictionary, sizeof(m->dictionary));
+		effect_encode(e, &encoded);
+		put_note(t, NOTE_COMPRESSED, encoded.len);
+		buf_append(&t->records, encoded.data, encoded.len);
 	}
+	buf_free(&encoded);
 	buf_clear(&s->moving);
 }
 
@@ -209,7 +250,7 @@ static size_t take_effect(struct split *s, struct split_source *from, const uint
 	if (len == 0)
 		return 0;
 	if (s->moves_keys)
-		return take_moving(s, &e) ? len : 0;
+		return take_moving(s, &(struct moving){ .effect = e }) ? len : 0;
 	if (e.partition != EFFECT_ALL_PARTITIONS) {
 		if (partition_shard(e.partition, s->sources) != from->index)
 			return 0;

@@ -155,10 +155,8 @@ static bool should_report(struct shard_link *l, uint32_t idle_s)
 	}
 }
 
-static void sample(struct shard_link *l, unsigned db, const struct arg *key, uint32_t idle_s)
+static void sample(struct shard_link *l, unsigned db, const struct arg *key)
 {
-	if (!should_report(l, idle_s))
-		return;
 	if (l->sample_count && l->sample_db != db)
 		flush_samples(l);
 	l->sample_db = db;
@@ -185,8 +183,9 @@ void direct_sample_foreign(const struct client *c, const struct command *cmd, ui
 	for (int i = 0; i < n; i++) {
 		const struct arg *key = &argv[keys[i].index];
 		unsigned s = route_shard_of(key->ptr, key->len);
-		if (s != home && proxy.shards[s].state == SHARD_UP && key->len < REQUEST_INLINE_MAX)
-			sample(&proxy.shards[s], c->db, key, 1);
+		if (s != home && proxy.shards[s].state == SHARD_UP &&
+		    key->len < REQUEST_INLINE_MAX && should_report(&proxy.shards[s], 1))
+			sample(&proxy.shards[s], c->db, key);
 	}
 }
 
@@ -320,9 +319,18 @@ static unsigned build_replies(struct read *r, const struct client *c,
 	return 0;
 }
 
+static bool may_be_compressed(const struct read_entry *e)
+{
+	return e != NULL &&
+	       e->encoding == (e->type == TYPE_STRING ? ENCODING_COMPRESSED : ENCODING_HASHTABLE);
+}
+
+/* The worker hears of every read of a compressed value, because enough of them make it plain. */
 static void count_reads(const struct client *c, const struct read *r,
 			const struct keyed_call *calls, unsigned n)
 {
+	struct proxy_stats *st = proxy_stats();
+	const bool has_expanded = codec_stats.expansions > 0;
 	const bool counts_every_read = settings_evict_by_frequency(&proxy.settings);
 	const struct read_entry *const *found = r->found;
 	uint64_t hits = 0;
@@ -334,13 +342,19 @@ static void count_reads(const struct client *c, const struct read *r,
 			proxy.page->direct_reads[l->shard] += !(shards >> l->shard & 1);
 			shards |= 1ull << l->shard;
 			hits += e != NULL;
-			if (e != NULL && (e->idle_s > 0 || counts_every_read) &&
-			    answer_kind_of(call->cmd)->is_access && !(c->flags & CLIENT_NO_TOUCH))
+			const bool was_expanded = has_expanded && may_be_compressed(e);
+			if (e != NULL && (e->idle_s > 0 || counts_every_read || was_expanded) &&
+			    answer_kind_of(call->cmd)->is_access && !(c->flags & CLIENT_NO_TOUCH) &&
+			    (was_expanded || should_report(&proxy.shards[l->shard], e->idle_s)))
 				sample(&proxy.shards[l->shard], c->db,
-				       &(struct arg){ l->key.ptr, l->key.len }, e->idle_s);
+				       &(struct arg){ l->key.ptr, l->key.len });
 		}
 	}
-	struct proxy_stats *st = proxy_stats();
+	if (has_expanded) {
+		st->expansions += codec_stats.expansions;
+		st->expand_ns += codec_stats.expand_ns;
+		codec_stats = (struct codec_stats){ 0 };
+	}
 	st->direct_reads += n;
 	st->keyspace_hits += hits;
 	st->keyspace_misses += (uint64_t)(found - r->found) - hits;

@@ -31,6 +31,26 @@ static void text_memory(const struct node *node, struct buf *out)
 		   node->arena_page_bytes / 1024);
 }
 
+static void text_compression(const struct node *node, struct buf *out)
+{
+	const double mib = 1 << 20;
+	uint64_t values = 0, plain_bytes = 0, stored_bytes = 0, cpu_us = 0;
+
+	for (unsigned i = 0; i < (unsigned)node->settings.shards; i++) {
+		const struct shard_stats *st = &node_shard_page(node, i)->stats;
+		values += st->compressed_values;
+		plain_bytes += st->compressed_plain_bytes;
+		stored_bytes += st->compressed_stored_bytes;
+		cpu_us += st->compress_us;
+	}
+	if (values > 0)
+		buf_printf(out,
+			   "compression: %" PRIu64 " values of %.1f MiB are stored in %.1f MiB;"
+			   " compressing has taken %.1f s of CPU time\n",
+			   values, (double)plain_bytes / mib, (double)stored_bytes / mib,
+			   (double)cpu_us / 1e6);
+}
+
 static void text_archive(const struct node *node, struct buf *out)
 {
 	const struct archive_report *r = archiver_report();
@@ -92,6 +112,7 @@ void status_text(const struct node *node, struct buf *out)
 		buf_append_str(out, "shared memory was taken over from the previous instance\n");
 	buf_printf(out, "role: %s\n", sole_primary_role(node));
 	text_memory(node, out);
+	text_compression(node, out);
 	text_archive(node, out);
 	text_import(node, out);
 	reshard_status_text(node, out);
@@ -172,6 +193,7 @@ void status_json(const struct node *node, struct buf *out)
 	health_write_json(&r.health, out);
 	health_fini(&r.health);
 	figures_write_object(&r.figures, "memory", out);
+	figures_write_object(&r.figures, "compression", out);
 	json_archive(out, &r.figures);
 	search_report_json(node, &r.figures, out);
 	reshard_status_json(node, out);

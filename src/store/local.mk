@@ -1,6 +1,6 @@
 # store: arena, transactions, dict, expiry, eviction, mutators.
 noinst_LIBRARIES += src/store/libstore.a
-STORE_LIBS = src/store/libstore.a src/json/libjson.a $(IPC_LIBS)
+STORE_LIBS = src/store/libstore.a src/json/libjson.a $(IPC_LIBS) $(ZSTD_LIBS)
 STORE_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/src/store
 src_store_libstore_a_SOURCES = \
 	src/store/arena/arena.c \
@@ -13,6 +13,11 @@ src_store_libstore_a_SOURCES = \
 	src/store/arena/census.c \
 	src/store/arena/memory.c \
 	src/store/catalog.c \
+	src/store/compress/codec.c \
+	src/store/compress/dictionaries.c \
+	src/store/compress/pass.c \
+	src/store/compress/policy.c \
+	src/store/compress/sample.c \
 	src/store/container/dict.c \
 	src/store/container/dict_scan.c \
 	src/store/container/otree.c \

@@ -71,6 +71,7 @@ const struct task task_rows[] = {
 	  .check_health = restore_watch_check_health,
 	  .needs_gossip = true },
 	{ .tick = balancer_tick },
+	{ .open = trainers_follow_users, .tick = trainers_follow_users },
 	{ .open = unsent_files_open,
 	  .tick = unsent_files_tick,
 	  .check_health = unsent_files_check_health,

@@ -137,6 +137,7 @@ static void worker_apply_settings(struct worker *w)
 	w->usage.is_current = false;
 	script_host_apply_settings(w);
 	log_apply_settings(w);
+	compressor_apply_settings(w);
 	if (w->was_started) {
 		upkeep_look_at_pause(w);
 		eviction_publish_rank(w);
@@ -234,6 +235,11 @@ static void dispatch(struct worker *w, struct control_message *msg)
 		replication_connect(w, msg->fd);
 		msg->fd = -1; /* kept */
 		break;
+	case CONTROL_TRAIN:
+	case CONTROL_TRAINER:
+		training_link(&w->compressor.training, msg->fd);
+		msg->fd = -1; /* kept */
+		break;
 	case CONTROL_STDERR:
 		logfile_adopt(msg->fd);
 		break;
@@ -299,7 +305,8 @@ bool worker_glance_at_control(struct worker *w)
 		bool is_snapshot = type == CONTROL_SNAPSHOT || type == CONTROL_SNAPSHOT_END;
 		bool is_file = type == CONTROL_SEGMENT || type == CONTROL_STDERR ||
 			       type == CONTROL_LOG_FILE || type == CONTROL_LOG_TOLD ||
-			       type == CONTROL_RESHARD_FD;
+			       type == CONTROL_RESHARD_FD || type == CONTROL_TRAIN ||
+			       type == CONTROL_TRAINER;
 		if (type == CONTROL_UPGRADING)
 			return true; /* CONTROL_STOP follows */
 		if ((!is_death && !is_snapshot && !is_file && type != CONTROL_CHANNEL) ||

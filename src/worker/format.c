@@ -39,6 +39,7 @@ void worker_format(struct worker *w)
 	memset(page->channels, 0, sizeof(page->channels));
 	page->tracked_keys = page->tracked_items = 0;
 	page->verified_ms = 0;
+	page->stats.compress_pending_bytes = page->stats.compress_written_bytes = 0;
 	for (unsigned slot = 0; slot < BH_PROXIES_MAX; slot++) {
 		for (unsigned i = 0; i < BH_RING_GENERATIONS; i++) {
 			page->link[slot][i].blob_first = page->link[slot][i].blob_last = NULL;

@@ -32,11 +32,13 @@ src_worker_libworker_a_SOURCES = \
 	src/worker/life.c \
 	src/worker/memory/budget.c \
 	src/worker/memory/claim.c \
+	src/worker/memory/compressor.c \
 	src/worker/memory/defragger.c \
 	src/worker/memory/eviction.c \
 	src/worker/memory/history.c \
 	src/worker/memory/huge_pages.c \
 	src/worker/memory/room.c \
+	src/worker/memory/training.c \
 	src/worker/memory/usage.c \
 	src/worker/backlog_expiry.c \
 	src/worker/peer_throttle.c \

@@ -162,6 +162,7 @@ static void tick(void *arg)
 	feed_host_tick();
 	search_host_tick(w);
 	saver_tick(w);
+	compressor_tick(w);
 	defragger_tick(w);
 	huge_pages_tick(w);
 	scheduling_tick();
@@ -252,6 +253,7 @@ static bool maintain_reserve(struct worker *w)
 void upkeep_busy_step(struct worker *w)
 {
 	keep_up_with_requests(w);
+	compress_expand_hot(&w->shard);
 	if (w->evict_is_behind)
 		(void)upkeep_make_room(w);
 	for (unsigned n = 0; n < RESERVE_STEPS && may_keep_reserve(w); n++) {
@@ -282,6 +284,7 @@ bool upkeep_idle_step(struct worker *w)
 	note_freeing(w);
 	more |= eviction_assist(w);
 	more |= tracking_step(sh);
+	more |= compressor_step(w);
 	more |= defragger_step(w);
 	more |= script_idle_step();
 	more |= replication_maintain(w);

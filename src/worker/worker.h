@@ -27,6 +27,7 @@
 #include "bulkhead/store/shard.h"
 #include "bulkhead/store/upkeep.h"
 #include "memory/claim.h"
+#include "memory/compressor.h"
 #include "memory/defragger.h"
 #include "memory/eviction.h"
 #include "memory/usage.h"
@@ -215,6 +216,7 @@ struct worker {
 	struct claim claim;
 	struct eviction eviction;
 	struct defragger defragger;
+	struct compressor compressor;
 	uint64_t overhead_bytes; /* of the allocator, as of the last tick */
 	uint64_t budget_sample;  /* the measurement that the limits follow from */
 	bool is_tight, is_full;  /* the node was over 90 %, over 97 % of its memory */

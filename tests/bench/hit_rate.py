@@ -12,7 +12,7 @@ import redis
 KEYS, CAPACITY, EXPONENT = 200000, 20000, 0.99
 BATCH, BATCHES_PER_SECOND = 100, 100
 WARMUP_BATCHES, BATCHES = 1500, 2000
-VALUE = b"x" * 200
+VALUE = random.Random(0).randbytes(200)  # it does not compress
 
 
 def store(client, keys):

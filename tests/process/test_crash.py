@@ -4,7 +4,6 @@ tests/sim/test_crash.c checks the handover's deadlines, and tests/model/test_sto
 """
 import contextlib
 import ctypes
-import mmap
 import os
 import re
 import signal
@@ -15,6 +14,7 @@ import redis
 import harness
 from harness import await_event, descriptors, long_or_short, resp
 from prerequisites import unavailable
+from support.arena import overwrite
 from support.failover import Counter, ask, await_spread, call, connection, owner_of, primary_of, try_call
 
 CRASH = ("SIGSEGV", "WORKERLOST", "quarantine")
@@ -24,19 +24,6 @@ OPTIONS = {"core_dump": "no", "enable_debug_command": "yes"}
 def crash(node, shard=0, sig=signal.SIGSEGV):
     """Returns how the successor has started."""
     return node.await_successor(node.kill("worker", shard, sig)[0])["start"]
-
-
-def overwrite(node, old, new):
-    """Changes bytes in the arena of a node with one shard, as a stray write would."""
-    path = next(fd for fd, name in descriptors(node.process.pid).items() if re.match("/memfd:.*arena", name))
-    path.chmod(0o600)
-    with open(path, "r+b") as file, mmap.mmap(file.fileno(), 0) as arena:
-        at, end = -1, 0
-        while at < 0:
-            begin = os.lseek(file.fileno(), end, os.SEEK_DATA)
-            end = os.lseek(file.fileno(), begin, os.SEEK_HOLE)
-            at = arena.find(old, begin, end)
-        arena[at:at + len(new)] = new
 
 
 def test_a_cache_keeps_its_keys_once(make_cluster):

@@ -20,7 +20,7 @@ def test_what_is_kept(service):
     want = ["node", "clock-0", "crashes-0", "proxypage-0", "crash-proxy-0", "requests-0.1", "listen-0"]
     want += [f"{kind}-{i}" for kind in ("arena", "shardpage", "replies", "crash-worker", "spill") for i in range(2)]
     want += ["bulkheadd", "bulkheadctl", *(f"bulkhead-{name}" for name in (
-        "worker proxy gossip search archiver dialer escrow export migrate monitor relay tracer").split())]
+        "worker proxy gossip search archiver dialer escrow export migrate monitor relay tracer trainer").split())]
     await_event("the workers have their spill files", lambda: cluster.manager.names() == sorted(want))
     assert not cluster.status()["took_over"]
     cluster.ctl("restart", "proxy", "0")

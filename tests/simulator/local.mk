@@ -35,6 +35,7 @@ EXTRA_DIST += \
 	tests/simulator/applications/jobs.py \
 	tests/simulator/applications/messages.py \
 	tests/simulator/applications/monitoring.py \
+	tests/simulator/applications/pages.py \
 	tests/simulator/applications/serial.py \
 	tests/simulator/applications/totals.py \
 	tests/simulator/bulk.py \

@@ -79,7 +79,7 @@ WHOLE_NODE = {"everywhere": False, "program": "all", "links": "all"}
 
 USUAL_APPLICATIONS = ["objects", "transactions", "jobs", "impatient_jobs", "transfers", "ledger", "messages", "expiry", "documents",
                       "merges", "caches", "monitoring", "counters"]
-APPLICATIONS = [*USUAL_APPLICATIONS, "churn", "many_counters", "history", "bursts"]  # these run where the steps suit them
+APPLICATIONS = [*USUAL_APPLICATIONS, "churn", "many_counters", "history", "bursts", "pages"]  # these run where the steps suit them
 # Of the usual ones. Cross-shard transactions make the shards lose the same writes, and so hide a hole.
 APPLICATION_COUNTS = {"failovers": [1, 2], "disks": [0, 1, 2, 4]}
 # It loses jobs at a close, keeps no order between connections, keeps removed elements in a state sync, and its copies are no prefixes.
@@ -102,6 +102,8 @@ SMALL_THRESHOLDS = [
     {"peer-backlog-size": "256kb", "repl-backlog-size": "16kb"},
     {"busy-reply-threshold": 200},
 ]
+# A few kilobytes then get a dictionary. With no idle time, writes compress; with one second, passes do, and reads expand.
+COMPRESSION = {"compression-min-size": [0, 0, 1], "compression-idle-seconds": [0, 1, 1]}
 TIGHT_MEMORY = {"node-memory": "96mb", "maxmemory": "48mb"}
 
 
@@ -212,7 +214,7 @@ def draw(seed, mode_name=None, theme=None):
     mode_name = mode_name or drawn_mode
     mode = MODES[mode_name]
     setup = _draw_setup(rng, mode, theme)
-    return {
+    plan = {
         "seed": seed, "mode": mode_name, "theme": theme, "setup": setup,
         "machine": {
             "preempt_one_in": rng.choice([4, 16, 64, 64]), "stall_one_in": rng.choice([0, 30, 300]),
@@ -222,6 +224,10 @@ def draw(seed, mode_name=None, theme=None):
         },
         "rounds": [_draw_round(rng, mode, theme, setup) for _ in range(rng.randint(1, 3))],
     }
+    setup["compression"] = {name: rng.choice(values) for name, values in COMPRESSION.items()} if rng.random() < 0.3 else None
+    for round_ in plan["rounds"] if setup["compression"] else []:
+        round_["applications"] = sorted([*round_["applications"], "pages"])
+    return plan
 
 
 def _check_fields(what, value, example):

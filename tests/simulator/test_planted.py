@@ -44,6 +44,7 @@ BUGS = [
     Bug("messages.every", "single", "processes", "message-lost", "messages proxy-balance=spread"),
     Bug("search.changes", "single", "operations", "search index", "documents"),
     Bug("takeover.warm", "cache", "operations", "counter", "counters upgrade one_step"),
+    Bug("dictionary.in_use", "single", "operations", "crash", "pages compression-min-size=0 one_step"),
     # Gossip
     Bug("diverged.save", "primary", "failovers", "unsent-write", "history cut one_step"),
     Bug("primary.unsettled", "slots", "failovers", "confirmed-write", "history cut one_step"),
@@ -68,7 +69,7 @@ def features(planned):
     setup, last = planned["setup"], planned["rounds"][-1]
     flags = setup | {"later_round": len(planned["rounds"]) > 1, "one_step": len(last["steps"]) == 1}
     words = {name for name, value in flags.items() if value} | set(last["applications"])
-    words.update(f"{name}={value}" for name, value in (setup["settings"] | planned["machine"]).items())
+    words.update(f"{name}={value}" for name, value in (setup["settings"] | (setup["compression"] or {}) | planned["machine"]).items())
     steps = [step_words(step) for step in last["steps"]]
     return words.union(*steps, map(",".join, itertools.product(*steps)))
 
@@ -80,7 +81,7 @@ def choose_applications(round_, needs):
 
 def candidates(bug):
     needs = set(bug.needs.split())
-    costly = {"fill", "later_round", "slow_script", "slow_read", "archive"} - needs
+    costly = {"fill", "later_round", "slow_script", "slow_read", "archive", "compression"} - needs
     for seed in SEEDS:
         planned = plan.draw(seed, bug.mode, bug.theme)
         if needs <= (words := features(planned)) and not costly & words:

@@ -21,6 +21,14 @@
 	X(defrag_misses) \
 	X(defrag_key_hits) \
 	X(defrag_key_misses) \
+	X(compressed_values) \
+	X(compressed_plain_bytes) \
+	X(compressed_stored_bytes) \
+	X(dictionaries) \
+	X(trainings) \
+	X(compress_us) \
+	X(expand_us) \
+	X(expansions) \
 	X(waiters) \
 	X(awaited_keys) \
 	X(awaited_group_keys) \

@@ -170,6 +170,8 @@ struct clockpage {
 	_Atomic uint32_t rule_changes;
 	/* A WAL has made no progress for so long that writes may fail. */
 	_Atomic uint32_t is_wal_stalled;
+	/* Identifies the keys that a compression dictionary may be trained from (ipc/trainer.h). */
+	_Atomic uint64_t dictionary_audience;
 	/* The data that each shard may keep, by the last measurement (ADR 162). 0: not known. */
 	_Alignas(64) _Atomic uint64_t allowance_bytes[BH_SHARDS_MAX];
 };

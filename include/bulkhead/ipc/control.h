@@ -112,6 +112,8 @@ enum control_type {
 	CONTROL_SEARCH_FILE,   /* → search: fd; before GO to load indexes, later to save them */
 	CONTROL_SEARCH_SAVE,   /* → search: enum search_save as a byte; ← the same, when done */
 	CONTROL_SPILL_FILE,    /* → gossip: fd, for base/spill.h */
+	CONTROL_TRAIN,         /* ← worker: start a trainer; → worker: that has failed */
+	CONTROL_TRAINER,       /* → worker: fd, its socket (ipc/trainer.h) */
 	CONTROL__COUNT
 };
 

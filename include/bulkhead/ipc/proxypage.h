@@ -45,6 +45,7 @@ struct proxy_stats {
 	uint64_t script_code_errors; /* error replies whose code is not one of the server's */
 	uint64_t direct_reads, direct_read_misses, direct_read_retries, parked;
 	uint64_t keyspace_hits, keyspace_misses; /* of direct reads; workers count theirs */
+	uint64_t expansions, expand_ns;          /* likewise */
 	uint64_t query_buffer_limit_disconnections, output_buffer_limit_disconnections;
 	uint64_t client_memory_bytes, slab_bytes_used, slab_bytes_peak, evicted_clients;
 	uint64_t monitor_clients, pubsub_clients, tracking_clients;

@@ -120,6 +120,11 @@ struct shard_stats {
 	uint64_t used_memory_startup, watched_keys, evicted_scripts;
 	/* Time over maxmemory, sampled by the timer: in total, and in the current period. */
 	uint64_t over_maxmemory_total_ms, over_maxmemory_ms;
+	/* Bytes that may be compressible: those that are plain, at most; and those written since
+	 * the last training. A successor goes on from both. */
+	uint64_t compress_pending_bytes, compress_written_bytes;
+	uint64_t compressed_values, compressed_plain_bytes, compressed_stored_bytes, dictionaries;
+	uint64_t compress_us, expand_us, expansions, trainings;
 	struct command_counter commands[BH_COMMANDS_MAX];
 	uint64_t latency[BH_COMMANDS_MAX][LATENCY_BUCKETS]; /* see ipc/histogram.h */
 };
@@ -387,6 +392,7 @@ struct conflict_log {
 struct shard_usage {
 	_Atomic uint64_t data_bytes;     /* counted against maxmemory, unless staged */
 	_Atomic uint64_t is_freeing;     /* some of them await lazy freeing */
+	_Atomic uint64_t can_compress;   /* it can make room that way */
 	_Atomic uint64_t evictable_keys; /* under the current policy */
 	_Atomic uint64_t evict_rank;     /* see evict_rank() */
 	_Atomic uint64_t evictions;

@@ -27,6 +27,14 @@ void balancer_on_transfer(const struct node *node, const struct role_status *fro
 void migrators_asked(const struct node *node, const struct role_status *from,
 		     const struct control_message *msg);
 
+/* ---- trainers.c ---- */
+
+/* A worker's request for a trainer of compression dictionaries; the answer goes to its channel. */
+void trainers_asked(const struct node *node, const struct role_status *from,
+		    const struct control_message *msg);
+/* Publishes clockpage.dictionary_audience if the users may have changed. */
+void trainers_follow_users(const struct node *node);
+
 /* ---- relay.c ---- */
 
 /* Runs bulkhead-relay, which serves primary-port (ipc/relay.h, ADR 78). */

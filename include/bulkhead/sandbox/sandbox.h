@@ -33,6 +33,9 @@ void sandbox_enter_monitor(bool serves_http);
 /* Likewise for bulkhead-relay, which may also open TCP connections. */
 void sandbox_enter_relay(void);
 
+/* Likewise for bulkhead-trainer, which only reads and writes its socket. */
+void sandbox_enter_trainer(void);
+
 /* "openat" for its number on this machine, or NULL. Async-signal-safe. */
 const char *sandbox_call_name(int number);
 

@@ -21,7 +21,14 @@ struct element {
 	const uint8_t *member, *value;
 	uint64_t member_len, value_len, expire_ms, dot;
 	double score;
+	struct compressed compressed; /* if it has bytes, `value` is NULL */
 };
+
+/* See compressed_expand(). */
+static inline const uint8_t *element_value(const struct element *el, struct expansion *room)
+{
+	return el->compressed.bytes != NULL ? compressed_expand(el->compressed, room) : el->value;
+}
 
 /* Returns the element's dot, or 0 if it is absent. Expired hash fields count as present. `e` holds
  * a hash, a set or a sorted set, or is NULL. */

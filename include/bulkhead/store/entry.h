@@ -23,6 +23,7 @@
 #include <stdint.h>
 #include <string.h>
 
+#include "bulkhead/store/compressed.h"
 #include "types/types.h"
 
 const char *value_type_name(enum value_type type); /* as TYPE answers */
@@ -41,6 +42,7 @@ enum value_encoding {
 	/* The rest are private: each type may give them its own meaning. They are named "raw", like
 	 * the values of Redis' modules. */
 	ENCODING_PRIVATE,
+	ENCODING_COMPRESSED = ENCODING_PRIVATE, /* of a string; store/compressed.h */
 	ENCODING__COUNT = 16
 };
 const char *value_encoding_name(enum value_encoding enc); /* as OBJECT ENCODING answers */
@@ -78,8 +80,7 @@ _Static_assert(sizeof(struct entry) == 16, "header");
 
 /* A string value with a block of its own. */
 struct string_block {
-	uint64_t len;
-	uint64_t cap;
+	uint32_t len, cap;
 	uint8_t bytes[];
 };
 
@@ -115,9 +116,18 @@ static inline void *entry_value(const struct entry *e)
 	return value;
 }
 
+static inline bool entry_is_compressed(const struct entry *e)
+{
+	return __builtin_expect(e->type_enc == (TYPE_STRING << 4 | ENCODING_COMPRESSED), 0);
+}
+
 /* A string's bytes. For ENCODING_INT the digits are written to `digits` (24 bytes) and that is
- * returned. */
+ * returned. A compressed string is expanded into a buffer that lasts until three others have been
+ * expanded; a caller that needs it for longer copies it. */
 const uint8_t *entry_string(const struct entry *e, char digits[24], uint64_t *ret_len);
+uint64_t entry_string_length(const struct entry *e);
+/* Returns the stored bytes if the entry is a compressed string. */
+struct compressed entry_compressed(const struct entry *e);
 bool entry_int(const struct entry *e, int64_t *ret_value); /* true for ENCODING_INT */
 
 #endif

@@ -23,6 +23,7 @@ struct image {
 	uint64_t len;
 	/* Dots (store/dots.h) that follow the bytes: a u64 per element, little endian, or none. */
 	uint64_t dot_count;
+	struct compressed compressed; /* from image_of(); if it has bytes, `bytes` is NULL */
 };
 
 /* The bytes lie in the arena, or in `scratch`, which is overwritten. False: the value has several

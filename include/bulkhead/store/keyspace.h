@@ -84,6 +84,7 @@ struct keyspace_root {
 	struct channels channels; /* who is subscribed to what */
 	struct tracking tracking; /* who may hold which key in a cache */
 	struct scripts scripts;
+	struct dictionaries dictionaries;
 	struct cluster_member member;
 	struct replicated_partition replicated[BH_PARTITIONS];
 	uint64_t followed[PARTITION_COPIES_MAX]; /* shardpage.followed, for each of those copies */

@@ -50,7 +50,8 @@ struct read_entry {
 	const void *block;       /* not checked yet */
 };
 
-/* A checked range in the arena, in a read_collection, or in `digits`; so it is never copied. */
+/* A checked range in the arena, in a read_collection, or in `digits`; so it is never copied. That
+ * of a compressed string or field is private, and lasts until the next one is located. */
 struct read_text {
 	const uint8_t *bytes;
 	uint64_t len;
@@ -115,6 +116,8 @@ unsigned arena_read_entries(const struct read_lookup *lookups, unsigned count, u
 
 /* Locates a string's value. False for other types. */
 bool arena_read_text(const struct read_entry *e, struct read_text *ret);
+/* The same for its length alone. */
+bool arena_read_length(const struct read_entry *e, uint64_t *ret);
 /* False, with nothing appended, above READ_VALUE_MAX. */
 bool arena_read_append(const struct read_text *text, struct buf *out);
 /* Counts the elements of a list, hash, set or sorted set. */

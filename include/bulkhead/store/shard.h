@@ -11,6 +11,7 @@
 
 #include "bulkhead/base/buf.h"
 #include "bulkhead/ipc/shardpage.h"
+#include "bulkhead/store/compressed.h"
 
 struct arena;
 struct arena_view;
@@ -246,6 +247,25 @@ struct write_fence {
 	uint64_t partitions[BH_PARTITIONS / 64]; /* that only peers' writes may change */
 };
 
+/* A key whose compressed values are to become plain. */
+struct hot_key {
+	uint64_t hash;
+	uint16_t db;
+	uint8_t partition;
+};
+enum { COMPRESSION_HOT_MAX = 64 };
+
+/* See store/compress.h. */
+struct compression {
+	uint32_t min_bytes, idle_s; /* the settings */
+	bool is_on, is_cache;
+	bool is_loading_short; /* recovery is near a limit, and compresses even if not `is_on` */
+	/* The value of the next write, as a checkpoint has it. Usually none. */
+	struct compressed given;
+	unsigned hot_count;
+	struct hot_key hot[COMPRESSION_HOT_MAX];
+};
+
 /* Whose request the open transaction runs; all 0: nobody's. */
 struct origin {
 	uint64_t client; /* id */
@@ -312,6 +332,7 @@ struct shard {
 	bool wants_trim;   /* MEMORY PURGE: give free memory back when the request is done */
 	bool wants_defrag; /* MEMORY PURGE: run a defragmentation pass */
 	struct arena_rest rest;
+	struct compression compression;
 	uint64_t scripts_flushed; /* SCRIPT FLUSHes of this process */
 	uint64_t library_edits;   /* of this process, also those that were rolled back */
 	/* All shards by index, for direct reads. NULL with one shard; the own entry is empty. */

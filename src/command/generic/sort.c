@@ -161,6 +161,11 @@ static bool read_number(const struct text *t, double *ret)
 	return *end == '\0' && errno != ERANGE && !isnan(*ret);
 }
 
+static bool keep_expansion(struct exec *x, struct sort *s, struct sort_value *v)
+{
+	return !v->is_expanded || kept_copy(x, &s->texts, &v->bytes, v->len);
+}
+
 /* False: the command has been answered. */
 static bool weigh(struct exec *x, struct sort *s, struct item *item)
 {
@@ -170,7 +175,7 @@ static bool weigh(struct exec *x, struct sort *s, struct item *item)
 		return true;
 	if (s->has_by) {
 		bool is_found = sort_find(x, &s->by, weight.bytes, weight.len, &s->name, &v);
-		if (x->is_error)
+		if (x->is_error || (is_found && s->is_alpha && !keep_expansion(x, s, &v)))
 			return false;
 		weight = is_found ? (struct text){ v.bytes, v.len } : (struct text){ NULL, 0 };
 	}
@@ -355,7 +360,7 @@ static bool collect_results(struct exec *x, struct sort *s, struct text *values,
 	uint64_t bytes = 0;
 	for (uint64_t i = 0; i < n; i++) {
 		bool is_found = result(x, s, i, &v);
-		if (x->is_error)
+		if (x->is_error || (is_found && !keep_expansion(x, s, &v)))
 			return false;
 		values[i] = (struct text){ (const uint8_t *)"", 0 };
 		if (is_found)

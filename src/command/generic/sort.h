@@ -20,6 +20,7 @@ struct sort_pattern {
 struct sort_value {
 	const uint8_t *bytes;
 	uint64_t len;
+	bool is_expanded; /* the bytes last only until the next value is found */
 	struct hash_item item;
 	char digits[NUM_I64_MAX];
 };

@@ -46,7 +46,8 @@ static bool find_field(const struct exec *x, const struct entry *e, const struct
 	if (entry_type(e) != TYPE_HASH ||
 	    !hash_find(e, shard_expiry_ms(x->sh), field->ptr, field->len, &ret->item))
 		return false;
-	ret->bytes = ret->item.value;
+	ret->is_expanded = ret->item.compressed.bytes != NULL;
+	ret->bytes = hash_item_value(&ret->item, NULL);
 	ret->len = ret->item.value_len;
 	return true;
 }
@@ -55,6 +56,7 @@ bool sort_find(struct exec *x, const struct sort_pattern *p, const void *element
 	       struct buf *name, struct sort_value *ret)
 {
 	struct key k;
+	ret->is_expanded = false;
 	if (p->is_element) {
 		ret->bytes = element;
 		ret->len = len;
@@ -75,6 +77,7 @@ bool sort_find(struct exec *x, const struct sort_pattern *p, const void *element
 		return find_field(x, e, &p->field, ret);
 	if (entry_type(e) != TYPE_STRING)
 		return false;
+	ret->is_expanded = entry_is_compressed(e);
 	ret->bytes = entry_string(e, ret->digits, &ret->len);
 	return true;
 }

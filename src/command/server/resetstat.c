@@ -19,5 +19,6 @@ void run_shard_resetstat(struct exec *x)
 	memset(st->latency, 0, COMMAND__COUNT * sizeof(st->latency[0]));
 	st->defrag_hits = st->defrag_misses = st->defrag_total_ms = 0;
 	st->defrag_key_hits = st->defrag_key_misses = 0;
+	st->compress_us = st->expand_us = st->expansions = st->trainings = 0;
 	resp_write_ok(x->reply);
 }

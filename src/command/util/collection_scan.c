@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "bulkhead/resp/writer.h"
+#include "bulkhead/store/memory.h"
 #include "generic/scan_cursor.h"
 #include "util/pattern.h"
 
@@ -49,15 +50,22 @@ static bool read_options(struct exec *x, struct collection_scan *s, const char *
 	return s->pattern == NULL || pattern_read(x, s->pattern, false, &s->glob);
 }
 
-static uint64_t walk(const struct entry *e, uint64_t cursor, collection_step_fn step,
-		     struct collection_scan *s)
+/* Compressed fields may expand to more than the node's memory. COUNT is only a hint. */
+static bool has_room(struct exec *x, const struct collection_scan *s)
+{
+	return s->out.len < MEMORY_LONG_REPLY_BYTES || x->copy_count > 0 ||
+	       memory_allows_heap(x->sh, 4 * s->out.len);
+}
+
+static uint64_t walk(struct exec *x, const struct entry *e, uint64_t cursor,
+		     collection_step_fn step, struct collection_scan *s)
 {
 	uint64_t wanted = (uint64_t)s->count;
 	uint64_t steps =
 		wanted < UINT64_MAX / STEPS_PER_COUNT ? wanted * STEPS_PER_COUNT : UINT64_MAX;
 	do {
 		cursor = step(e, cursor, s);
-	} while (cursor != 0 && s->visited < wanted && --steps > 0);
+	} while (cursor != 0 && s->visited < wanted && --steps > 0 && has_room(x, s));
 	return cursor;
 }
 
@@ -70,8 +78,8 @@ void collection_scan(struct exec *x, const struct entry *e, uint64_t cursor,
 	/* As in Redis, options are not judged if there is nothing to scan. */
 	if (e != NULL && !read_options(x, &s, omit_option))
 		return;
-	cursor =
-		e != NULL ? scan_cursor_reverse(walk(e, scan_cursor_reverse(cursor), step, &s)) : 0;
+	cursor = e != NULL ? scan_cursor_reverse(walk(x, e, scan_cursor_reverse(cursor), step, &s))
+			   : 0;
 	if (exec_may_reply(x, s.out.len)) {
 		int len = snprintf(text, sizeof(text), "%" PRIu64, cursor);
 		resp_write_array_head(x->reply, 2);

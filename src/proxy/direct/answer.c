@@ -78,10 +78,9 @@ static enum read_result find_mget_string(const struct answer *a, uint32_t i, str
 static bool reserve_mget_strings(const struct answer *a, uint32_t i)
 {
 	uint64_t bytes = 0;
-	struct read_text text;
-	for (; i + 1 < a->argc; i++)
+	for (uint64_t len; i + 1 < a->argc; i++)
 		bytes += BULK_FRAME_BYTES +
-			 (find_mget_string(a, i, &text) == READ_FOUND ? text.len : 0);
+			 (a->entries[i] && arena_read_length(a->entries[i], &len) ? len : 0);
 	if (!a->may_copy(a, bytes))
 		return false;
 	buf_reserve(a->out, bytes);
@@ -109,8 +108,9 @@ static bool answer_mget(const struct answer *a)
 
 static bool answer_strlen(const struct answer *a)
 {
-	struct read_text text = { .len = 0 };
-	return find_string(a->entries[0], &text) != READ_ASK && write_int(a, (int64_t)text.len);
+	uint64_t len = 0;
+	return (!a->entries[0] || arena_read_length(a->entries[0], &len)) &&
+	       write_int(a, (int64_t)len);
 }
 
 static bool answer_exists(const struct answer *a)

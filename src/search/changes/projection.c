@@ -97,7 +97,7 @@ static void write_field(const struct hash_item *item, void *writer)
 	struct writer *w = writer;
 	const struct arg name = { item->field, (uint32_t)item->field_len };
 	if (begin_item(w, name, item->value_len, item->expire_ms))
-		buf_append(w->out, item->value, item->value_len);
+		buf_append(w->out, hash_item_value(item, NULL), item->value_len);
 }
 
 static void write_hash(const struct projection *p, const struct projected_value *v,

@@ -82,6 +82,7 @@ static void tick(void)
 	searchd_lock();
 	crashpage_beat(searchd.crash);
 	heap_tick();
+	codec_tick(clock_mono_ms());
 	jobs_tick();
 	lead_tick();
 	capacity_tick();

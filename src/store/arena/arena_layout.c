@@ -64,6 +64,7 @@ uint64_t arena_layout_hash(void)
 		DICT_SLOTS,
 		sizeof(struct entry),
 		sizeof(struct string_block),
+		sizeof(struct dictionary),
 		sizeof(struct keyspace),
 		sizeof(struct keyspace_root),
 		sizeof(struct tracked),

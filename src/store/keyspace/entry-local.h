@@ -4,6 +4,7 @@
 
 #include "bulkhead/store/entry.h"
 #include "bulkhead/store/shard.h"
+#include "compress/compress-local.h"
 
 enum {
 	ENTRY_KEY_LEN_BIG = 0xffff, /* in key_len: the length precedes the key */
@@ -54,6 +55,30 @@ static inline uint8_t *entry_embedded(const struct entry *e)
 	return (uint8_t *)key + key_len;
 }
 
+/* Returns the bytes of a string that is no integer, as they are stored. */
+static inline struct stored_value entry_stored_string(const struct entry *e)
+{
+	const struct string_block *block = entry_value(e);
+	if (block != NULL)
+		return (struct stored_value){ block->bytes, block->len, entry_is_compressed(e) };
+	return (struct stored_value){ entry_embedded(e), e->value_len, entry_is_compressed(e) };
+}
+
+/* Returns true for a string whose encoding follows from its length, so that it may be compressed.
+ */
+static inline bool entry_is_long_string(const struct entry *e)
+{
+	return entry_type(e) == TYPE_STRING && (entry_is_compressed(e) || entry_value(e) != NULL ||
+						e->value_len > ENTRY_EMBSTR_MAX);
+}
+
+/* The entry has come to be (1), or is about to be changed or freed (-1). */
+static inline void entry_count_compressed(struct shard *sh, const struct entry *e, int by)
+{
+	if (entry_is_compressed(e))
+		dictionaries_count(sh, entry_compressed(e), by);
+}
+
 /* What an entry shall be, besides its key, stamp and access word. */
 struct entry_plan {
 	enum value_type type;
@@ -81,7 +106,33 @@ void entry_init(struct entry *e, const void *key, uint32_t key_len, const struct
  * are touched too. */
 bool entry_rewrite(struct shard *sh, struct entry *e, const struct entry_plan *plan);
 
+uint32_t string_block_capacity(const struct shard *sh, const struct string_block *block);
 /* A block for a string of at least `cap` bytes; len is 0. */
 struct string_block *string_block_create(struct shard *sh, uint64_t cap);
+
+/* Returns the form in which a write stores a string. */
+static inline struct stored_value string_for_write(struct shard *sh, unsigned db, const void *bytes,
+						   uint64_t len)
+{
+	if (len <= ENTRY_EMBSTR_MAX || !compress_covers_db(db))
+		return (struct stored_value){ bytes, len, false };
+	return compress_for_write(sh, bytes, len);
+}
+
+/* Puts a string into the plan, in a new block if it is long. */
+static inline void string_plan(struct shard *sh, struct stored_value v, struct entry_plan *plan)
+{
+	if (v.is_compressed)
+		plan->encoding = ENCODING_COMPRESSED;
+	if (v.len <= ENTRY_EMBED_MAX) {
+		plan->bytes = v.bytes;
+		plan->len = (uint32_t)v.len;
+		return;
+	}
+	struct string_block *block = string_block_create(sh, v.len);
+	block->len = (uint32_t)v.len;
+	memcpy(block->bytes, v.bytes, v.len);
+	plan->block = block;
+}
 
 #endif

@@ -7,6 +7,8 @@
  * because whoever shortens a value in place has touched all of it. */
 #include "keyspace/entry-local.h"
 
+#include <sys/param.h>
+
 #include "bulkhead/base/num.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/store/arena.h"
@@ -56,6 +58,45 @@ bool entry_int(const struct entry *e, int64_t *ret_value)
 	return true;
 }
 
+struct compressed entry_compressed(const struct entry *e)
+{
+	return entry_is_compressed(e) ? stored_as_compressed(entry_stored_string(e))
+				      : (struct compressed){ 0 };
+}
+
+/* BITFIELD and PFADD read their string again for each argument, so the last one is remembered. */
+static const uint8_t *expand_string(const struct entry *e, uint64_t *ret_len)
+{
+	enum { ROOMS = 4 };
+	static struct expansion rooms[ROOMS];
+	static struct {
+		unsigned room;
+		const uint8_t *bytes;
+		uint64_t stamp;
+		uint8_t head[COMPRESSED_HEAD_BYTES];
+	} last;
+	const struct compressed c = entry_compressed(e);
+	*ret_len = compressed_length(c);
+	if (last.bytes == c.bytes && last.stamp == e->stamp &&
+	    memcmp(last.head, c.bytes, sizeof(last.head)) == 0)
+		return rooms[last.room].bytes;
+	last.room = (last.room + 1) % ROOMS;
+	last.bytes = c.bytes;
+	last.stamp = e->stamp;
+	memcpy(last.head, c.bytes, sizeof(last.head));
+	return compressed_expand(c, &rooms[last.room]);
+}
+
+uint64_t entry_string_length(const struct entry *e)
+{
+	char digits[NUM_I64_MAX];
+	uint64_t len;
+	if (entry_is_compressed(e))
+		return compressed_length(entry_compressed(e));
+	(void)entry_string(e, digits, &len);
+	return len;
+}
+
 const uint8_t *entry_string(const struct entry *e, char digits[24], uint64_t *ret_len)
 {
 	int64_t number;
@@ -63,6 +104,8 @@ const uint8_t *entry_string(const struct entry *e, char digits[24], uint64_t *re
 		*ret_len = num_format_i64(digits, number);
 		return (const uint8_t *)digits;
 	}
+	if (entry_is_compressed(e))
+		return expand_string(e, ret_len);
 	const struct string_block *block = entry_value(e);
 	if (block != NULL) {
 		*ret_len = block->len;
@@ -72,11 +115,16 @@ const uint8_t *entry_string(const struct entry *e, char digits[24], uint64_t *re
 	return entry_embedded(e);
 }
 
+uint32_t string_block_capacity(const struct shard *sh, const struct string_block *block)
+{
+	return (uint32_t)MIN(arena_usable(sh, block) - sizeof(*block), UINT32_MAX);
+}
+
 struct string_block *string_block_create(struct shard *sh, uint64_t cap)
 {
 	struct string_block *block = arena_alloc(sh, sizeof(*block) + cap);
 	block->len = 0;
-	block->cap = arena_usable(sh, block) - sizeof(*block);
+	block->cap = string_block_capacity(sh, block);
 	return block;
 }
 

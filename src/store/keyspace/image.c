@@ -25,7 +25,12 @@ static bool find_bytes(const struct entry *e, struct image *ret)
 		const struct entry_plan plan = entry_plan_of(e);
 		ret->dot_count = dots_array_length(&plan);
 	}
-	if (value == NULL) {
+	ret->compressed = entry_compressed(e);
+	if (entry_is_compressed(e)) {
+		ret->type_enc = TYPE_STRING << 4 | ENCODING_RAW;
+		ret->bytes = NULL;
+		ret->len = compressed_length(ret->compressed);
+	} else if (value == NULL) {
 		ret->bytes = entry_embedded(e);
 		ret->len = e->value_len;
 	} else if (entry_type(e) == TYPE_STRING) {
@@ -70,22 +75,15 @@ bool image_of(const struct entry *e, struct buf *scratch, struct image *ret)
 
 /* ---- and back ---- */
 
-static bool plan_string(struct shard *sh, const struct image *image, struct entry_plan *plan)
+static bool plan_string(struct shard *sh, unsigned db, const struct image *image,
+			struct entry_plan *plan)
 {
 	bool is_good = plan->encoding == ENCODING_INT      ? image->len == ENTRY_INT_BYTES
 		       : plan->encoding == ENCODING_EMBSTR ? image->len <= ENTRY_EMBSTR_MAX
 							   : plan->encoding == ENCODING_RAW;
 	if (!is_good || image->dot_count > 0)
 		return false;
-	if (image->len <= ENTRY_EMBED_MAX) {
-		plan->bytes = image->bytes;
-		plan->len = (uint32_t)image->len;
-		return true;
-	}
-	struct string_block *block = string_block_create(sh, image->len);
-	block->len = image->len;
-	memcpy(block->bytes, image->bytes, image->len);
-	plan->block = block;
+	string_plan(sh, string_for_write(sh, db, image->bytes, image->len), plan);
 	return true;
 }
 
@@ -136,7 +134,7 @@ static struct entry *place(struct shard *sh, unsigned db, const struct key *k,
 		.encoding = image->type_enc & 15,
 		.expire_ms = expire_ms,
 	};
-	if (!(plan.type == TYPE_STRING ? plan_string(sh, image, &plan)
+	if (!(plan.type == TYPE_STRING ? plan_string(sh, db, image, &plan)
 				       : plan_block(sh, db, image, &plan)))
 		return NULL;
 	return mut_place(sh, db, k, NULL, &plan);

@@ -43,6 +43,10 @@ struct keyspace **keyspace_slot(struct shard *sh, unsigned db, unsigned partitio
 /* Like keyspace_at(), but locks the partition and makes a missing keyspace. In a transaction. */
 struct keyspace *keyspace_make(struct shard *sh, unsigned db, unsigned partition);
 
+/* Returns some entry whose key has this hash, or NULL. A walk remembers a key in this way, because
+ * the name may be huge. */
+struct entry *keyspace_find_by_hash(const struct keyspace *ks, uint64_t hash);
+
 /* One of the database's keyspaces with keys (or with keys that expire: no other table), each as
  * likely as it has many; NULL if there is none. `rnd` is a random number. */
 struct keyspace *keyspace_pick(const struct shard *sh, unsigned db, enum keyspace_table table,

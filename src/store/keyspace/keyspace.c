@@ -124,6 +124,18 @@ struct entry *keyspace_find(const struct shard *sh, unsigned db, const struct ke
 	return dict_find_inline(&ks->keys, &entry_dict_type, k->hash, k->ptr, k->len);
 }
 
+static bool has_hash(const void *item, const void *key, size_t len)
+{
+	(void)len;
+	return entry_dict_type.hash(item) == *(const uint64_t *)key;
+}
+
+struct entry *keyspace_find_by_hash(const struct keyspace *ks, uint64_t hash)
+{
+	static const struct dict_type by_hash = { .equal = has_hash };
+	return dict_find(&ks->keys, &by_hash, hash, &hash, 0);
+}
+
 uint64_t keyspace_count(const struct shard *sh, unsigned db)
 {
 	return sh->page->keys[db];

@@ -14,6 +14,7 @@
 #include "replication/fold-local.h"
 #include "types/set/store/set-local.h"
 
+#include "bulkhead/base/hash.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/store/replicated.h"
 #include "types/hash/store/hash.h"
@@ -40,6 +41,7 @@ struct audit {
 	uint64_t folded, folded_by_tables;
 	uint64_t transient;     /* scripts */
 	uint64_t tracked_items; /* clients that may hold a key, added up */
+	struct dictionary_use uses[DICTIONARY_SLOTS];
 };
 
 static bool fail(struct audit *a, const char *why)
@@ -79,10 +81,62 @@ static void claim_other(const void *block, void *arg)
 	(void)claim(arg, block, 1);
 }
 
+/* ---- compression; the dictionaries are checked before all values ---- */
+
+static bool check_dictionaries(struct audit *a)
+{
+	const struct dictionaries *t = dictionaries_of(a->sh);
+	unsigned count = 0;
+	for (unsigned slot = 0; slot < DICTIONARY_SLOTS; slot++) {
+		const struct dictionary *d = t->slot[slot];
+		if (d == NULL)
+			continue;
+		count++;
+		if (!claim(a, d, sizeof(*d)))
+			return false;
+		if (d->len > a->usable - sizeof(*d) || hash_xxh3(d->bytes, d->len) != d->id)
+			return fail(a, "a damaged compression dictionary");
+	}
+	return (count == t->count && t->current_slot < DICTIONARY_SLOTS &&
+		(t->current == NULL || t->current == t->slot[t->current_slot])) ||
+	       fail(a, "a damaged table of compression dictionaries");
+}
+
+static bool check_compressed(struct audit *a, struct compressed value)
+{
+	if (!compressed_is_intact(value))
+		return fail(a, "a damaged compressed value");
+	struct dictionary_use *use = &a->uses[value.bytes[0]];
+	use->values++;
+	use->plain_bytes += compressed_length(value);
+	use->stored_bytes += value.len;
+	return true;
+}
+
+static bool claim_compressed(struct value_check *c, struct compressed value)
+{
+	return check_compressed(c->audit, value);
+}
+
+static bool check_dictionary_uses(struct audit *a)
+{
+	for (unsigned slot = 0; slot < DICTIONARY_SLOTS; slot++) {
+		const struct dictionary *d = dictionaries_of(a->sh)->slot[slot];
+		if (d != NULL && memcmp(&d->use, &a->uses[slot], sizeof(d->use)) != 0)
+			return fail(a, "a compression dictionary is wrong about its values");
+	}
+	return true;
+}
+
+/* ---- keys and values ---- */
+
 /* A value with a block of its own. */
 static bool check_block(struct audit *a, uint8_t type_enc, const void *value)
 {
-	struct value_check c = { .sh = a->sh, .audit = a, .claim = claim_of_value };
+	struct value_check c = { .sh = a->sh,
+				 .audit = a,
+				 .claim = claim_of_value,
+				 .claim_compressed = claim_compressed };
 	const struct value_ops *ops = value_ops_of(type_enc);
 	const char *why = "a damaged value";
 	if (ops == NULL)
@@ -99,7 +153,7 @@ static bool check_value(struct audit *a, const struct entry *e)
 	}
 	if (e->type_enc >> 4 != TYPE_STRING)
 		return fail(a, "an entry of unknown type");
-	if ((e->type_enc & 15) > ENCODING_RAW)
+	if ((e->type_enc & 15) > ENCODING_RAW && !entry_is_compressed(e))
 		return fail(a, "an entry of unknown encoding");
 	if (e->value_len > ENTRY_EMBED_MAX)
 		return fail(a, "an embedded value is too long");
@@ -157,7 +211,8 @@ static bool check_header(struct audit *a, const struct entry *e, uint64_t usable
 
 static bool check_contents(struct audit *a, const struct entry *e)
 {
-	if (!check_value(a, e) || !check_dots(a, e))
+	if (!check_value(a, e) || !check_dots(a, e) ||
+	    (entry_is_compressed(e) && !check_compressed(a, entry_compressed(e))))
 		return false;
 	const bool has_field_ttl = (e->flags & ENTRY_FIELD_TTL) != 0;
 	a->subexpiring += has_field_ttl;
@@ -472,7 +527,7 @@ static bool check_groups(struct audit *a, const struct keyspace_root *root)
 static bool check_all(struct audit *a, keyspace_others_fn others, uint64_t blocks, uint64_t bytes)
 {
 	const struct keyspace_root *root = keyspace_root_of(a->sh);
-	if (!claim(a, root, sizeof(*root)) || !check_groups(a, root))
+	if (!claim(a, root, sizeof(*root)) || !check_groups(a, root) || !check_dictionaries(a))
 		return false;
 	a->is_alive = true;
 	for (unsigned db = 0; db < shardpage_dbs(a->sh->page); db++)
@@ -491,7 +546,8 @@ static bool check_all(struct audit *a, keyspace_others_fn others, uint64_t block
 	}
 	if (a->dead_keys != root->graveyard_len)
 		return fail(a, "the graveyard's count differs from its tables");
-	if (!check_dead_values(a) || !check_channels(a) || !check_tracking(a) || !check_scripts(a))
+	if (!check_dead_values(a) || !check_channels(a) || !check_tracking(a) ||
+	    !check_scripts(a) || !check_dictionary_uses(a))
 		return false;
 	if (others != NULL)
 		others(a->sh, claim_other, a);

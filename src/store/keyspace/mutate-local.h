@@ -58,6 +58,8 @@ void mut_emit_value(struct shard *sh, unsigned db, const struct key *k, const st
 struct effect mut_effect(enum effect_kind kind, unsigned db, const struct key *k,
 			 const struct entry *e);
 
+/* Returns true if the access word shows a use within about so many seconds. */
+bool access_is_recent(const struct shard *sh, const struct entry *e, uint32_t seconds);
 /* The access word that an entry gets now; `old` is its present one, or NULL for a new entry. */
 void access_word(struct shard *sh, const uint8_t *old, uint8_t out[3]);
 

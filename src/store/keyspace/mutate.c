@@ -82,6 +82,8 @@ struct entry *mut_place(struct shard *sh, unsigned db, const struct key *k, stru
 	uint8_t had = old != NULL ? old->flags : 0;
 	if (old_value != NULL && old_value != plan->block && !plan->has_moved_old)
 		tx_note_discard(sh, old->stamp);
+	if (old != NULL)
+		entry_count_compressed(sh, old, -1);
 	struct entry *e = old;
 	uint8_t word[3];
 	access_word(sh, old != NULL ? old->lru : NULL, word);
@@ -95,6 +97,7 @@ struct entry *mut_place(struct shard *sh, unsigned db, const struct key *k, stru
 	}
 	e->stamp = tx_stamp(sh);
 	memcpy(e->lru, word, sizeof(word));
+	entry_count_compressed(sh, e, 1);
 	if (old_value != plan->block && !plan->has_moved_old) {
 		value_release(sh, old_kind, old_value);
 		dot_array_free(sh, old_dots);
@@ -160,6 +163,7 @@ void mut_detach(struct shard *sh, unsigned db, const struct key *k, struct entry
 		count(sh, sh->page->subexpires, db, -1);
 	}
 	count(sh, sh->page->keys, db, -1);
+	entry_count_compressed(sh, e, -1);
 	sh->page->changes++;
 	tx_note_discard(sh, e->stamp);
 	arena_free(sh, e);
@@ -252,6 +256,12 @@ struct entry *mut_value_copy(struct shard *sh, const struct entry *from, unsigne
 			     const struct key *k, struct entry *old)
 {
 	struct entry_plan plan = entry_plan_of(from);
+	if (entry_is_compressed(from) && arena_shard_of(from) != arena_shard_of(sh->arena)) {
+		char digits[NUM_I64_MAX]; /* its dictionary stays in the other shard */
+		uint64_t len;
+		const uint8_t *bytes = entry_string(from, digits, &len);
+		return mut_string_set(sh, db, k, old, bytes, len, plan.expire_ms);
+	}
 	if (plan.block != NULL)
 		plan.block = value_copy(sh, from->type_enc, plan.block);
 	plan.dots = NULL;

@@ -99,9 +99,13 @@ static void flush_staged(struct shard *sh, unsigned db, unsigned partition)
 void mut_flush_partitions(struct shard *sh, unsigned db, unsigned first, unsigned last)
 {
 	BH_ASSERT((db < BH_DBS || db == EFFECT_ALL_DBS) && last < BH_PARTITIONS);
+	const bool had_keys = shardpage_sum(sh->page, sh->page->keys) > 0;
 	for (unsigned i = 0; i < shardpage_dbs(sh->page); i++)
 		if (db == EFFECT_ALL_DBS || db == i)
 			flush_one(sh, i, first, last);
+	/* A dictionary has pieces of the values that are gone. */
+	if (had_keys && shardpage_sum(sh->page, sh->page->keys) == 0)
+		dictionaries_retire(sh);
 	sh->page->stats.lazyfree_pending = keyspace_root_of(sh)->graveyard_len;
 }
 

@@ -47,6 +47,10 @@ static inline bool reader_equal(const uint8_t *in_arena, const uint8_t *own, uin
 }
 #endif
 
+/* Replaces a checked range of compressed bytes by their expansion, which lasts until the next call.
+ * Returns false if they are torn or damaged. */
+bool reader_expand(const struct arena_view *view, struct read_text *text);
+
 /* Examines an item whose tag matches. READ_ABSENT continues the search. */
 typedef enum read_result (*reader_match_fn)(const void *item, void *arg);
 /* The caller has checked that `d` itself may be loaded. */

@@ -96,7 +96,26 @@ static void load_header(const struct entry *e, struct entry *ret)
 }
 _Static_assert(offsetof(struct entry, rest) == 2 * sizeof(uint64_t), "stamp and one word");
 
-bool arena_read_text(const struct read_entry *e, struct read_text *ret)
+bool reader_expand(const struct arena_view *view, struct read_text *text)
+{
+	static struct expansion room;
+	const struct keyspace_root *root = reader_root(view);
+	if (root == NULL || text->len <= COMPRESSED_HEAD_BYTES)
+		return false;
+	const struct dictionary *d = LOAD(root->dictionaries.slot[LOAD(text->bytes[0])]);
+	if (!reader_may_load(view, d, sizeof(*d)))
+		return false;
+	const struct codec_dictionary loaded = { LOAD(d->id), d->bytes, LOAD(d->len) };
+	if (loaded.len > UINT32_MAX || !reader_may_load(view, d, sizeof(*d) + loaded.len))
+		return false;
+	const struct compressed c = { text->bytes, (uint32_t)text->len };
+	text->len = codec_expand(loaded, c, &room);
+	text->bytes = room.bytes;
+	return text->len > 0;
+}
+
+/* Locates a string as it is stored, but an integer as its digits. */
+static inline bool locate_text(const struct read_entry *e, struct read_text *ret)
 {
 	const struct string_block *block = e->block;
 	if (e->type != TYPE_STRING)
@@ -106,19 +125,42 @@ bool arena_read_text(const struct read_entry *e, struct read_text *ret)
 			return false;
 		ret->bytes = block->bytes;
 		ret->len = LOAD(block->len);
-		return ret->len <= UINT32_MAX &&
-		       reader_may_load(e->view, block, sizeof(*block) + ret->len);
+		if (!reader_may_load(e->view, block, sizeof(*block) + ret->len))
+			return false;
+	} else {
+		ret->bytes = e->embedded;
+		ret->len = e->embedded_len;
 	}
-	ret->bytes = e->embedded;
-	ret->len = e->embedded_len;
 	if (e->encoding != ENCODING_INT)
 		return true;
-	if (e->embedded_len != ENTRY_INT_BYTES)
+	if (!e->embedded || e->embedded_len != ENTRY_INT_BYTES)
 		return false;
 	int64_t number;
 	reader_copy(&number, e->embedded, sizeof(number));
 	ret->bytes = (const uint8_t *)ret->digits;
 	ret->len = num_format_i64(ret->digits, number);
+	return true;
+}
+
+bool arena_read_text(const struct read_entry *e, struct read_text *ret)
+{
+	return locate_text(e, ret) &&
+	       (e->encoding != ENCODING_COMPRESSED || reader_expand(e->view, ret));
+}
+
+bool arena_read_length(const struct read_entry *e, uint64_t *ret)
+{
+	struct read_text text;
+	uint8_t head[COMPRESSED_HEAD_BYTES];
+	if (!locate_text(e, &text))
+		return false;
+	*ret = text.len;
+	if (e->encoding != ENCODING_COMPRESSED)
+		return true;
+	if (text.len < sizeof(head))
+		return false;
+	reader_copy(head, text.bytes, sizeof(head));
+	*ret = compressed_length((struct compressed){ head, sizeof(head) });
 	return true;
 }
 

@@ -25,7 +25,7 @@ static void *copy_string(const struct read_entry *e, struct read_copies *c)
 	struct string_block *block = take(c, sizeof(*block) + text.len);
 	if (block == NULL)
 		return NULL;
-	block->len = block->cap = text.len;
+	block->len = block->cap = (uint32_t)text.len;
 	reader_copy(block->bytes, text.bytes, text.len);
 	return block;
 }

@@ -16,6 +16,7 @@ struct image;
 struct read_element;
 struct read_entry;
 struct read_range;
+struct revision;
 
 /* First words of every value that has more than one block. */
 struct value_head {
@@ -33,6 +34,8 @@ struct value_check {
 	/* Is this the start of a live block of at least so many bytes that nobody has claimed
 	 * before? arena_usable() may be asked about it then. If not, the check has failed. */
 	bool (*claim)(struct value_check *c, const void *ptr, uint64_t bytes);
+	/* The same for a use of a dictionary. Only tables need it. */
+	bool (*claim_compressed)(struct value_check *c, struct compressed value);
 	uint64_t copy_bytes; /* without `sh`: the size of the one private block that is checked */
 };
 
@@ -43,6 +46,16 @@ static inline uint64_t value_check_usable(const struct value_check *c, const voi
 }
 
 enum { VALUE_DIGEST_BYTES = KEYSPACE_DIGEST_BYTES };
+
+/* Of a table whose elements may be compressed (compress/compress-local.h). */
+struct compress_ops {
+	/* Stores the bucket at `cursor` anew as compress_revise() says, in the open transaction.
+	 * Returns the next cursor. */
+	uint64_t (*revise)(struct revision *r, void *value, uint64_t cursor);
+	bool (*has_compressed)(const void *value);
+	/* Estimates what compression saves, from the elements that value_ops.bytes() looks at. */
+	uint64_t (*saved_bytes)(const void *value, uint64_t samples);
+};
 
 struct value_ops {
 	/* Number of blocks besides the root: what freeing costs. NULL: the value is one block
@@ -77,6 +90,7 @@ struct value_ops {
 	void *(*encode)(struct shard *sh, unsigned db, void *value);
 	/* Optional: returns true if such a block needs ENTRY_FIELD_TTL. */
 	bool (*has_field_ttl)(void *value);
+	const struct compress_ops *compress; /* optional */
 	/* Optional: the offset in the root of a dict whose lookups are worth prefetching. */
 	size_t prefetched_dict;
 	/* Optional, for a value of one block that proxies may copy: its size, read by the rules of
@@ -117,6 +131,18 @@ extern const struct type_ops *const value_types[TYPE__COUNT];
 
 /* Row for entry.type_enc, or NULL: no value of its own block is stored like that. */
 const struct value_ops *value_ops_of(uint8_t type_enc);
+
+/* Returns NULL if the entry's value has no elements that may be compressed. */
+static inline const struct compress_ops *value_compress_ops(const struct entry *e)
+{
+	return entry_encoding(e) == ENCODING_HASHTABLE ? value_ops_of(e->type_enc)->compress : NULL;
+}
+
+static inline bool value_has_compressed(const struct entry *e)
+{
+	const struct compress_ops *ops = value_compress_ops(e);
+	return ops != NULL ? ops->has_compressed(entry_value(e)) : entry_is_compressed(e);
+}
 
 /* Gives up a value's own block (may be NULL): frees it at once if that is little work, else in
  * steps later. In the open transaction. */

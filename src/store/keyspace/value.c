@@ -75,6 +75,15 @@ void value_emit(struct shard *sh, unsigned db, const struct key *k, const struct
 
 uint64_t value_bytes(const struct shard *sh, const struct entry *e, uint64_t samples)
 {
+	if (entry_is_compressed(e))
+		return entry_string_length(e);
+	const struct compress_ops *ops = value_compress_ops(e);
+	return value_stored_bytes(sh, e, samples) +
+	       (ops != NULL ? ops->saved_bytes(entry_value(e), samples) : 0);
+}
+
+uint64_t value_stored_bytes(const struct shard *sh, const struct entry *e, uint64_t samples)
+{
 	const void *value = entry_value(e);
 	if (value == NULL)
 		return 0;

@@ -69,6 +69,15 @@ void access_word(struct shard *sh, const uint8_t *old, uint8_t out[3])
 		store_lfu(out, lfu_clock(sh), lfu_raised(sh, lfu_decayed(sh, old)));
 }
 
+/* LFU knows only the minute. A key that was never read has its first counter. */
+bool access_is_recent(const struct shard *sh, const struct entry *e, uint32_t seconds)
+{
+	if (!is_lfu(sh))
+		return entry_idle_seconds(e, sh->now_ms) < seconds;
+	const uint16_t minutes = (uint16_t)(lfu_clock(sh) - (e->lru[0] | e->lru[1] << 8));
+	return seconds > 0 && e->lru[2] > LFU_INIT + 1 && minutes <= seconds / 60 + 1;
+}
+
 static void store_word(struct shard *sh, struct entry *e, const uint8_t word[3])
 {
 	if (memcmp(e->lru, word, sizeof(e->lru)) == 0)
@@ -91,6 +100,8 @@ void mut_note_read(struct shard *sh, unsigned db, const struct key *k, struct en
 	uint8_t old[sizeof(e->lru)];
 	memcpy(old, e->lru, sizeof(old));
 	mut_touch_access(sh, e);
+	if (value_has_compressed(e))
+		compress_note_read(sh, db, k);
 	if (replicated_is_recording(sh) && memcmp(old, e->lru, sizeof(old)) != 0)
 		sh->recording.recorder->accessed(sh, db, k, e);
 }

@@ -15,19 +15,11 @@
 /* Moves take no new chunks, but reindexing a hash field may split tree nodes. */
 enum { STEP_ROOM_BYTES = 64 << 10, STEP_ROOM_BLOCKS = 4 };
 
-/* Identified by hash, because the name may be huge. A collision only skips a value. */
+/* A collision of hashes only skips a value. */
 struct pending_key {
 	uint64_t hash;
 	bool has_moved;
 };
-
-static bool has_hash(const void *item, const void *key, size_t len)
-{
-	(void)len;
-	return entry_dict_type.hash(item) == *(const uint64_t *)key;
-}
-
-static const struct dict_type by_hash = { .equal = has_hash };
 
 void defrag_init(struct defrag *d, struct shard *sh)
 {
@@ -85,7 +77,7 @@ static bool defrag_value(struct defrag *d, const struct entry *e)
 static void step_pending(struct defrag *d, struct keyspace *ks)
 {
 	struct pending_key *key = (void *)(d->pending.data + d->pending.len - sizeof(*key));
-	const struct entry *e = dict_find(&ks->keys, &by_hash, key->hash, &key->hash, 0);
+	const struct entry *e = keyspace_find_by_hash(ks, key->hash);
 	uint64_t before = d->moved_bytes;
 	bool is_done = e == NULL || defrag_value(d, e);
 	key->has_moved |= d->moved_bytes != before;

@@ -20,6 +20,7 @@ static void free_entry(void *item, void *arg)
 {
 	struct shard *sh = arg;
 	const struct entry *e = item;
+	entry_count_compressed(sh, e, -1);
 	value_release(sh, e->type_enc, entry_value(e));
 	dot_array_free(sh, entry_dots(e));
 	arena_free(sh, item);

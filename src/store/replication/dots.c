@@ -74,6 +74,8 @@ struct element_walk {
 /* Returns the slot of an element of a table or tree, whose bytes are those in its block. */
 static void *inline_slot(const struct element *el)
 {
+	if (el->compressed.bytes != NULL)
+		return (void *)(el->compressed.bytes + el->compressed.len);
 	return (void *)(el->value != NULL ? el->value + el->value_len
 					  : el->member + el->member_len);
 }

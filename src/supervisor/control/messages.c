@@ -228,6 +228,7 @@ static const struct permission {
 	[CONTROL_TRANSFER] = { PROXY, sizeof(struct control_transfer),
 			       .take = balancer_on_transfer },
 	[CONTROL_MIGRATE] = { PROXY, sizeof(struct control_request), .take = migrators_asked },
+	[CONTROL_TRAIN] = { WORKER, 0, .take = trainers_asked },
 	[CONTROL_MEMBERS] = { GOSSIP, sizeof(uint64_t), .take = member_file_take },
 	[CONTROL_DEFINITIONS] = { GOSSIP, 1, .handle = on_definitions },
 	[CONTROL_UNSENT] = { GOSSIP, sizeof(struct control_unsent), .take = unsent_files_take },

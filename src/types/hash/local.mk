@@ -1,4 +1,5 @@
 src_store_libstore_a_SOURCES += \
+	src/types/hash/store/compress_hash.c \
 	src/types/hash/store/defrag_hash.c \
 	src/types/hash/store/dots_hash.c \
 	src/types/hash/store/expire_fields.c \

@@ -1,4 +1,5 @@
 src_store_libstore_a_SOURCES += \
+	src/types/string/store/compress_string.c \
 	src/types/string/store/fold_cell.c \
 	src/types/string/store/mutate_string.c \
 	src/types/string/store/value_string.c

@@ -22,7 +22,8 @@ enum {
 	SCAN_LAG_BYTES = 4 << 20,   /* spreads the cost of a new chunk over several writes */
 	KEEP_UP_NS_MAX = 100000000, /* before one request */
 	PRODUCTIVE_SHARE = 16,      /* of the fragmented bytes: moving less shows they are stuck */
-	INDEXING_PERCENT = 50,      /* of the time, while a search index needs the memory */
+	HURRIED_PERCENT = 25,
+	INDEXING_PERCENT = 50, /* of the time, while a search index needs the memory */
 };
 #define WAKEUP_S 0.001
 
@@ -52,7 +53,8 @@ static unsigned running_percent(const struct worker *w)
 {
 	const bool is_awaited =
 		w->is_tight && w->search_page && w->search_page->indexes_building > 0;
-	const unsigned percent = w->defragger.percent;
+	const unsigned least = w->defragger.is_hurried ? HURRIED_PERCENT : 0;
+	const unsigned percent = w->defragger.percent > least ? w->defragger.percent : least;
 	return is_awaited && percent < INDEXING_PERCENT ? INDEXING_PERCENT : percent;
 }
 
@@ -111,7 +113,7 @@ static void stop(struct worker *w)
 	publish(w); /* adds the time since the last tick */
 	ev_timer_stop(w->loop, &f->wakeup);
 	defrag_fini(&f->pass);
-	f->is_running = f->is_purge = f->is_forced = false;
+	f->is_running = f->is_purge = f->is_forced = f->is_hurried = false;
 	publish(w);
 }
 
@@ -153,6 +155,17 @@ void defragger_tick(struct worker *w)
 	if (f->percent > max)
 		f->percent = max;
 	publish(w);
+}
+
+void defragger_hurry(struct worker *w)
+{
+	struct defragger *f = &w->defragger;
+	if (!w->was_started || !w->settings.activedefrag || f->is_purge || f->is_forced)
+		return;
+	if (f->is_running)
+		stop(w); /* it skips the gaps that are younger than itself */
+	start(w, max_percent(&w->settings));
+	f->is_hurried = f->pass.is_thorough = true;
 }
 
 bool defragger_step(struct worker *w)
@@ -249,16 +262,22 @@ static void release_now(struct worker *w)
 	}
 }
 
-void defragger_keep_up(struct worker *w)
+void defragger_pay_for_growth(struct worker *w)
 {
 	const struct defragger *f = &w->defragger;
-	if (w->is_full && budget_can_evict(w)) {
+	if (!w->settings.activedefrag || has_room(w, 0) || !start_urgently(w))
+		return;
+	charge_growth(w);
+	if (f->pass.scanned_bytes < f->scan_target)
+		catch_up(w, f->scan_target, clock_mono_ns() + KEEP_UP_NS_MAX);
+}
+
+void defragger_keep_up(struct worker *w)
+{
+	if (w->is_full && budget_can_evict(w))
 		release_now(w);
-	} else if (w->settings.activedefrag && !has_room(w, 0) && start_urgently(w)) {
-		charge_growth(w);
-		if (f->pass.scanned_bytes < f->scan_target)
-			catch_up(w, f->scan_target, clock_mono_ns() + KEEP_UP_NS_MAX);
-	}
+	else
+		defragger_pay_for_growth(w);
 }
 
 uint64_t defragger_least_footprint(struct worker *w)

@@ -12,6 +12,7 @@ struct defragger {
 	struct defrag pass;
 	bool is_running, is_purge;
 	bool is_forced;   /* the node needs the pages, so activedefrag does not apply */
+	bool is_hurried;  /* compression has left the gaps */
 	unsigned percent; /* of the worker's time */
 	struct ev_timer wakeup;
 	uint64_t begun_ns, next_slice_ns;
@@ -25,11 +26,15 @@ struct defragger {
 
 /* Starts or cancels a pass as the settings require, and publishes its state. */
 void defragger_tick(struct worker *w);
+/* Compression has freed much memory. Has a thorough pass return it soon, if activedefrag is on. */
+void defragger_hurry(struct worker *w);
 /* Runs one short slice if it is due. Returns true if it did. */
 bool defragger_step(struct worker *w);
 /* Returns true if the footprint's limit leaves room to add free pages. */
 bool defragger_has_room_for_reserve(const struct worker *w);
-/* Before a request: over that limit, defragments in proportion to the arena's growth. */
+/* Over that limit, defragments in proportion to the arena's growth. */
+void defragger_pay_for_growth(struct worker *w);
+/* The same before a request, which a full cache delays until it has released memory. */
 void defragger_keep_up(struct worker *w);
 /* Returns the footprint to which defragger_release() is expected to shrink the arena. */
 uint64_t defragger_least_footprint(struct worker *w);

@@ -11,7 +11,8 @@
  *   2. Shards with spare memory defragment and return it.
  *   3. Meanwhile the short shard takes new pages, and is slowed down above its borrow_limit.
  *
- * Invariant: no key is evicted for memory that is spare, or that a state sync has staged. */
+ * Invariant: no key is evicted for memory that is spare, that a state sync has staged, or that
+ * compression can save. */
 #include "memory/eviction.h"
 
 #include <time.h>
@@ -210,6 +211,41 @@ static void delegate(struct worker *w, unsigned shard, uint64_t budget_us)
 	e->delegated_at_bytes = w->usage.data_bytes;
 }
 
+/* Returns this shard, or else another one, that can make room by compressing. */
+static unsigned compressing_shard(struct worker *w)
+{
+	if (compressor_can_make_room(w))
+		return w->index;
+	for (unsigned s = 0; s < w->shards; s++) {
+		if (usage_of(w, s)->can_compress && is_responsive(w, s))
+			return s;
+	}
+	return NO_SHARD;
+}
+
+/* Returns true if the node is still over a limit, and compression has more to do. The wait is
+ * bounded because the other shard may be waiting for this one, in a two-phase commit. */
+static bool await_compression(struct worker *w)
+{
+	uint64_t deadline = 0;
+	unsigned shard;
+	while ((memory_is_over(&w->shard) || must_evict(w)) &&
+	       (shard = compressing_shard(w)) != NO_SHARD) {
+		if (deadline == 0)
+			deadline = clock_mono_ns() + WAIT_NS_MAX;
+		else if (clock_mono_ns() >= deadline)
+			return true;
+		if (shard == w->index) {
+			compressor_make_room(w);
+		} else {
+			wake(w, shard);
+			nanosleep(&(struct timespec){ .tv_nsec = EVICT_STEP_US * 1000L }, NULL);
+		}
+		usage_refresh(w);
+	}
+	return false;
+}
+
 void eviction_publish_rank(struct worker *w)
 {
 	shard_usage_set(&w->page->usage.evict_rank, evict_rank(&w->shard));
@@ -220,6 +256,9 @@ enum evict_result eviction_run(struct worker *w, uint64_t budget_us)
 	struct shard *sh = &w->shard;
 	struct shard_usage *own = &w->page->usage;
 	w->eviction.is_delegated = false;
+	w->evict_is_behind = await_compression(w);
+	if (w->evict_is_behind)
+		return EVICT_OK;
 	if (memory_is_over_node_limit(sh) ? sh->policy == EVICT_NONE : w->shards == 1) {
 		enum evict_result result = evict_to_limit(sh, budget_us);
 		w->evict_is_behind = result == EVICT_OK && memory_is_over(sh);

@@ -60,6 +60,7 @@ void usage_publish(struct worker *w)
 	if (w->is_tight)
 		usage_publish_overhead(w);
 	shard_usage_set(&own->spare_bytes, spare_bytes(w));
+	shard_usage_set(&own->can_compress, compressor_can_make_room(w));
 	shard_usage_set(&own->is_freeing, lazyfree_pending(sh) != 0);
 	/* CLIENT PAUSE does not count: it ends for all shards at once, before idle ones notice. */
 	bool can_evict = log_words_refusal(&w->page->log) == 0;

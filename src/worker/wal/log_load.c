@@ -112,6 +112,7 @@ void log_begin_apply(struct worker_log *log, uint64_t place)
 {
 	struct log_words *l = words(log);
 	log_end_apply(log);
+	compressor_follow_load(log->w);
 	budget_check_load(log->w);
 	if (log_try_apply(log, place))
 		return;

@@ -117,7 +117,7 @@ void run_hincrby(struct exec *x)
 	    !hash_may_grow(x, e, 1))
 		return;
 	if (mut_hash_lookup(x->sh, x->db, &k, &e, field->ptr, field->len, &item) &&
-	    !num_parse_i64((const char *)item.value, item.value_len, &value)) {
+	    !num_parse_i64((const char *)hash_item_value(&item, NULL), item.value_len, &value)) {
 		exec_error(x, "ERR hash value is not an integer");
 		return;
 	}
@@ -157,7 +157,7 @@ void run_hincrbyfloat(struct exec *x)
 	if (!read_delta(x, &delta) || !hash_lookup_write(x, &k, &e) || !hash_may_grow(x, e, 1))
 		return;
 	if (mut_hash_lookup(x->sh, x->db, &k, &e, field->ptr, field->len, &item) &&
-	    !num_parse_ld((const char *)item.value, item.value_len, &value)) {
+	    !num_parse_ld((const char *)hash_item_value(&item, NULL), item.value_len, &value)) {
 		exec_error(x, "ERR hash value is not a float");
 		return;
 	}
@@ -215,7 +215,7 @@ void run_hget(struct exec *x)
 	if (!find(x, e, 2, &item))
 		resp_write_nil(x->reply, x->resp);
 	else if (exec_may_reply(x, item.value_len))
-		resp_write_bulk(x->reply, item.value, item.value_len);
+		resp_write_bulk(x->reply, hash_item_value(&item, NULL), item.value_len);
 }
 
 void run_hmget(struct exec *x)
@@ -229,7 +229,7 @@ void run_hmget(struct exec *x)
 		if (!find(x, e, i, &item))
 			resp_write_nil(x->reply, x->resp);
 		else if (exec_may_reply(x, item.value_len))
-			resp_write_bulk(x->reply, item.value, item.value_len);
+			resp_write_bulk(x->reply, hash_item_value(&item, NULL), item.value_len);
 		else
 			return;
 	}
@@ -279,7 +279,7 @@ static void list_item(const struct hash_item *item, void *arg)
 	if (l->fields)
 		resp_write_bulk(l->x->reply, item->field, item->field_len);
 	if (l->values)
-		resp_write_bulk(l->x->reply, item->value, item->value_len);
+		resp_write_bulk(l->x->reply, hash_item_value(item, NULL), item->value_len);
 }
 
 /* Measures the reply first only where it may be big. */

@@ -153,7 +153,7 @@ static bool reply_field(struct exec *x, const struct key *k, struct entry **e, u
 		exec_abort(x, ERR_OOM_NODE);
 		return false;
 	}
-	resp_write_bulk(x->reply, ret->value, ret->value_len);
+	resp_write_bulk(x->reply, hash_item_value(ret, NULL), ret->value_len);
 	return true;
 }
 

@@ -50,7 +50,7 @@ static void write_item(const struct choice *c, hash_ref ref)
 		resp_write_array_head(reply, 2);
 	resp_write_bulk(reply, item.field, item.field_len);
 	if (c->with_values)
-		resp_write_bulk(reply, item.value, item.value_len);
+		resp_write_bulk(reply, hash_item_value(&item, NULL), item.value_len);
 }
 
 static void write_head(const struct choice *c, uint64_t n)

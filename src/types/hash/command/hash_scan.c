@@ -11,7 +11,7 @@ static void visit(const struct hash_item *item, void *arg)
 		return;
 	collection_scan_put(s, item->field, item->field_len);
 	if (!s->no_values)
-		collection_scan_put(s, item->value, item->value_len);
+		collection_scan_put(s, hash_item_value(item, NULL), item->value_len);
 }
 
 static uint64_t step(const struct entry *e, uint64_t cursor, struct collection_scan *s)

@@ -28,7 +28,8 @@ static uint64_t read_element(const struct entry *e, struct slice member, uint64_
 	struct hash_item item;
 	if (!hash_find(e, HASH_EVERY, member.ptr, member.len, &item))
 		return 0;
-	buf_append(value, item.value, item.value_len <= value_max ? item.value_len : 0);
+	if (item.value_len <= value_max)
+		buf_append(value, hash_item_value(&item, NULL), item.value_len);
 	return item.expire_ms;
 }
 

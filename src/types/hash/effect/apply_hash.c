@@ -13,7 +13,8 @@ static bool add(struct shard *sh, const struct effect *e, const struct key *k, s
 {
 	struct hash_item item;
 	int64_t value = 0, result;
-	if (find(old, e, &item) && !num_parse_i64((const char *)item.value, item.value_len, &value))
+	if (find(old, e, &item) &&
+	    !num_parse_i64((const char *)hash_item_value(&item, NULL), item.value_len, &value))
 		return false;
 	if (__builtin_add_overflow(value, e->delta, &result))
 		return false;

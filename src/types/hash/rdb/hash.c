@@ -28,7 +28,7 @@ static void write_field(const struct hash_item *item, void *arg)
 	if (w->has_ttl)
 		rdb_put_len(w->out, item->expire_ms != 0 ? item->expire_ms - w->earliest + 1 : 0);
 	rdb_put_string(w->out, item->field, item->field_len);
-	rdb_put_string(w->out, item->value, item->value_len);
+	rdb_put_string(w->out, hash_item_value(item, NULL), item->value_len);
 }
 
 /* A table, or triples of which none expires any more: what Redis 7.0 reads, if it can. */
@@ -36,7 +36,7 @@ static void write_valkey_field(const struct hash_item *item, void *arg)
 {
 	struct buf *out = arg;
 	rdb_put_string(out, item->field, item->field_len);
-	rdb_put_string(out, item->value, item->value_len);
+	rdb_put_string(out, hash_item_value(item, NULL), item->value_len);
 	rdb_put_word(out, item->expire_ms != 0 ? item->expire_ms : RDB_VALKEY_NO_EXPIRY);
 }
 

@@ -24,6 +24,7 @@ static void visit_field(const struct hash_item *item, void *arg)
 		.value = item->value,
 		.value_len = item->value_len,
 		.expire_ms = item->expire_ms,
+		.compressed = item->compressed,
 	};
 	dots_visit(arg, &el);
 }

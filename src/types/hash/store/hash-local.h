@@ -7,20 +7,21 @@
 #define BULKHEAD_TYPES_HASH_STORE_HASH_LOCAL_H
 
 #include "bulkhead/store/otree.h"
+#include "compress/compress-local.h"
 #include "keyspace/value-local.h"
 #include "replication/dots-local.h"
 #include "types/hash/store/hash.h"
 
 /* A field of a table.
  *
- *   0  field_len  4
+ *   0  field_len  4   the top bit: the value is compressed, and value_len counts those bytes
  *   4  value_len  4   FIELD_TTL: there is a place for an expiry
  *   8  [expiry    8]  0: none
  *      field, value
  *      [dot       8]  if the table has dots
  */
 struct hash_field {
-	uint32_t field_len;
+	uint32_t field_len : 31, is_compressed : 1;
 	uint32_t value_len;
 	uint8_t rest[];
 };
@@ -30,7 +31,8 @@ struct hash_table {
 	struct value_head head;
 	struct dict fields;
 	struct otree expiring; /* of struct hash_due */
-	uint64_t is_shed;      /* given up: the tree is not complete any more */
+	uint32_t is_shed;      /* given up: the tree is not complete any more */
+	uint32_t compressed;   /* fields */
 };
 _Static_assert(sizeof(struct hash_table) <= 96, "a root for each big hash");
 
@@ -65,6 +67,12 @@ static inline uint8_t *hash_field_value(const struct hash_field *f)
 	return hash_field_name(f) + f->field_len;
 }
 
+static inline struct stored_value hash_field_stored(const struct hash_field *f)
+{
+	return (struct stored_value){ hash_field_value(f), hash_field_value_len(f),
+				      f->is_compressed };
+}
+
 static inline void *hash_field_slot(const struct hash_field *f)
 {
 	return hash_field_value(f) + hash_field_value_len(f);
@@ -85,8 +93,16 @@ struct hash_field *hash_table_find(const struct hash_table *t, const void *field
 void hash_table_item(const struct hash_field *f, struct hash_item *ret);
 /* As hash_put() and so on. Those that write a field return it; the caller sets its dot. */
 struct hash_field *hash_table_put(struct shard *sh, struct hash_table *t, const void *field,
-				  uint64_t field_len, const void *value, uint64_t value_len,
+				  uint64_t field_len, struct stored_value value,
 				  uint64_t expire_ms);
+/* Stores the field's value in another form. */
+void hash_table_restore(struct shard *sh, struct hash_table *t, struct hash_field *f,
+			struct stored_value value);
+/* Frees a field that has left the dict. */
+void hash_table_free_field(struct shard *sh, struct hash_table *t, struct hash_field *f);
+enum { HASH_SAMPLES_MAX = 64 };
+/* Returns how many fields it has put into `out`: always the same ones. 0 `samples` are the most. */
+size_t hash_table_sample(const struct hash_table *t, uint64_t samples, void **out);
 void hash_table_take(struct shard *sh, struct hash_table *t, const void *field, uint64_t len);
 struct hash_field *hash_table_retime(struct shard *sh, struct hash_table *t, const void *field,
 				     uint64_t len, uint64_t expire_ms);
@@ -122,7 +138,7 @@ struct hash {
 	uint8_t encoding; /* enum value_encoding */
 	void *value;
 	/* For changes only: */
-	bool has_dots;
+	bool has_dots, may_compress;
 	struct dot_array *dots; /* of a pack */
 	struct dot_slot slot;   /* with dots: of the field written last, for the caller to fill */
 };
@@ -152,5 +168,6 @@ bool hash_is_over(const struct hash *h, uint64_t now_ms);
 bool hash_defrag(struct defrag *d, void *value);
 bool hash_direct_count(const struct read_entry *e, uint64_t *ret);
 extern const struct element_ops hash_elements;
+extern const struct compress_ops hash_compression;
 
 #endif

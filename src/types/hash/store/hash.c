@@ -224,15 +224,18 @@ static void to_table(struct shard *sh, struct hash *h)
 	for (uint64_t i = 0; (at = hash_pack_next(h->value, width, at)) != NULL; i++) {
 		struct hash_item item;
 		hash_pack_item(h->value, width, at, &item);
+		const struct stored_value value = { item.value, item.value_len, false };
 		const struct hash_field *f =
-			hash_table_put(sh, t, item.field, item.field_len, item.value,
-				       item.value_len, item.expire_ms);
+			hash_table_put(sh, t, item.field, item.field_len, value, item.expire_ms);
 		if (h->dots != NULL)
 			dot_init(hash_field_slot(f), dot_array_get(h->dots, i));
 	}
 	arena_free(sh, h->value);
 	dot_array_free(sh, h->dots);
-	*h = (struct hash){ .encoding = ENCODING_HASHTABLE, .value = t, .has_dots = h->has_dots };
+	*h = (struct hash){ .encoding = ENCODING_HASHTABLE,
+			    .value = t,
+			    .has_dots = h->has_dots,
+			    .may_compress = h->may_compress };
 }
 
 static void to_triples(struct shard *sh, struct hash *h)
@@ -281,8 +284,11 @@ static bool table_put(struct shard *sh, struct hash *h, const void *field, uint6
 {
 	struct hash_table *t = h->value;
 	uint64_t count = t->fields.count;
-	h->slot = dot_slot_at(hash_field_slot(
-		hash_table_put(sh, t, field, field_len, value, value_len, expire_ms)));
+	const struct stored_value stored =
+		h->may_compress ? compress_for_write(sh, value, value_len)
+				: (struct stored_value){ value, value_len, false };
+	h->slot = dot_slot_at(
+		hash_field_slot(hash_table_put(sh, t, field, field_len, stored, expire_ms)));
 	return t->fields.count > count;
 }
 

@@ -32,7 +32,16 @@ struct hash_item {
 	uint64_t field_len, value_len;
 	uint64_t expire_ms; /* 0: never */
 	char field_digits[PACK_DIGITS_MAX], value_digits[PACK_DIGITS_MAX];
+	struct compressed compressed; /* if it has bytes, `value` is NULL; never in metadata */
 };
+
+/* See compressed_expand(). */
+static inline const uint8_t *hash_item_value(const struct hash_item *item, struct expansion *room)
+{
+	if (__builtin_expect(item->compressed.bytes == NULL, 1))
+		return item->value;
+	return compressed_expand(item->compressed, room);
+}
 
 typedef void (*hash_visit_fn)(const struct hash_item *item, void *arg);
 

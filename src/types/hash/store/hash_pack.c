@@ -22,6 +22,7 @@ void hash_pack_item(const struct pack *pk, unsigned width, const uint8_t *at, st
 	const uint8_t *value = pack_next(pk, at);
 	ret->field = pack_text(at, ret->field_digits, &ret->field_len);
 	ret->value = pack_text(value, ret->value_digits, &ret->value_len);
+	ret->compressed = (struct compressed){ 0 };
 	ret->expire_ms = width == 3 ? (uint64_t)pack_get(pack_next(pk, value)).number : 0;
 }
 

@@ -74,26 +74,57 @@ void hash_table_item(const struct hash_field *f, struct hash_item *ret)
 	ret->value = hash_field_value(f);
 	ret->value_len = hash_field_value_len(f);
 	ret->expire_ms = hash_field_expire(f);
+	ret->compressed = (struct compressed){ 0 };
+	if (__builtin_expect(f->is_compressed, 0)) {
+		ret->compressed = stored_as_compressed(hash_field_stored(f));
+		ret->value = NULL;
+		ret->value_len = compressed_length(ret->compressed);
+	}
 }
 
-static struct hash_field *field_create(struct shard *sh, const struct hash_table *t,
-				       const void *field, uint64_t field_len, const void *value,
-				       uint64_t value_len, uint64_t expire_ms)
+size_t hash_table_sample(const struct hash_table *t, uint64_t samples, void **out)
 {
+	return dict_sample(&t->fields, 0, out,
+			   samples == 0 || samples > HASH_SAMPLES_MAX ? HASH_SAMPLES_MAX : samples);
+}
+
+static void count_compressed(struct shard *sh, struct hash_table *t, const struct hash_field *f,
+			     int by)
+{
+	if (__builtin_expect(!f->is_compressed, 1))
+		return;
+	dictionaries_count(sh, stored_as_compressed(hash_field_stored(f)), by);
+	tx_touch(sh, &t->compressed, sizeof(t->compressed));
+	t->compressed += (uint32_t)by;
+}
+
+void hash_table_free_field(struct shard *sh, struct hash_table *t, struct hash_field *f)
+{
+	count_compressed(sh, t, f, -1);
+	arena_free(sh, f);
+}
+
+static struct hash_field *field_create(struct shard *sh, struct hash_table *t, const void *field,
+				       uint64_t field_len, struct stored_value value,
+				       uint64_t expire_ms)
+{
+	const uint64_t value_len = value.len;
 	BH_ASSERT(field_len < FIELD_TTL && value_len < FIELD_TTL);
 	bool has_ttl = expire_ms != 0 || field_len + value_len > BIG_FIELD;
 	struct hash_field *f = arena_alloc(sh, hash_field_bytes(field_len, value_len, has_ttl) +
 						       dot_bytes(&t->head));
-	f->field_len = (uint32_t)field_len;
+	f->field_len = (uint32_t)field_len & ~FIELD_TTL;
+	f->is_compressed = value.is_compressed;
 	f->value_len = (uint32_t)value_len | (has_ttl ? FIELD_TTL : 0);
 	if (has_ttl)
 		memcpy(f->rest, &expire_ms, sizeof(expire_ms));
 	if (field_len > 0)
 		memcpy(hash_field_name(f), field, field_len);
 	if (value_len > 0)
-		memcpy(hash_field_value(f), value, value_len);
+		memcpy(hash_field_value(f), value.bytes, value_len);
 	if (t->head.has_dots)
 		dot_init(hash_field_slot(f), 0);
+	count_compressed(sh, t, f, 1);
 	return f;
 }
 
@@ -144,33 +175,42 @@ static bool overwrite(struct shard *sh, const struct hash_table *t, struct hash_
 
 /* A new block takes the place of the old one. */
 static struct hash_field *renew(struct shard *sh, struct hash_table *t, uint64_t hash,
-				struct hash_field *old, const void *value, uint64_t value_len,
+				struct hash_field *old, struct stored_value value,
 				uint64_t expire_ms)
 {
-	struct hash_field *f = field_create(sh, t, hash_field_name(old), old->field_len, value,
-					    value_len, expire_ms);
+	struct hash_field *f =
+		field_create(sh, t, hash_field_name(old), old->field_len, value, expire_ms);
 	dict_replace(sh, &t->fields, hash, old, f);
 	hash_table_reindex(sh, t, old, f);
-	arena_free(sh, old);
+	hash_table_free_field(sh, t, old);
 	return f;
 }
 
+void hash_table_restore(struct shard *sh, struct hash_table *t, struct hash_field *f,
+			struct stored_value value)
+{
+	const struct hash_field *renewed =
+		renew(sh, t, hash_of_field(f), f, value, hash_field_expire(f));
+	if (t->head.has_dots)
+		dot_init(hash_field_slot(renewed), dot_load(hash_field_slot(f)));
+}
+
 struct hash_field *hash_table_put(struct shard *sh, struct hash_table *t, const void *field,
-				  uint64_t field_len, const void *value, uint64_t value_len,
-				  uint64_t expire_ms)
+				  uint64_t field_len, struct stored_value value, uint64_t expire_ms)
 {
 	uint64_t hash = hash_bytes(field, field_len);
 	struct hash_field *f = find(t, hash, field, field_len);
 	if (expire_ms == HASH_TTL_KEEP)
 		expire_ms = f != NULL ? hash_field_expire(f) : 0;
 	if (f == NULL) {
-		f = field_create(sh, t, field, field_len, value, value_len, expire_ms);
+		f = field_create(sh, t, field, field_len, value, expire_ms);
 		dict_insert(sh, &t->fields, &hash_field_type, hash, f);
 		index_add(sh, t, f);
 		return f;
 	}
-	if (expire_ms != hash_field_expire(f) || !overwrite(sh, t, f, value, value_len))
-		return renew(sh, t, hash, f, value, value_len, expire_ms);
+	if (expire_ms != hash_field_expire(f) || f->is_compressed || value.is_compressed ||
+	    !overwrite(sh, t, f, value.bytes, value.len))
+		return renew(sh, t, hash, f, value, expire_ms);
 	return f;
 }
 
@@ -181,7 +221,7 @@ void hash_table_take(struct shard *sh, struct hash_table *t, const void *field, 
 	BH_ASSERT(f != NULL);
 	index_drop(sh, t, f);
 	dict_remove(sh, &t->fields, hash, f);
-	arena_free(sh, f);
+	hash_table_free_field(sh, t, f);
 }
 
 struct hash_field *hash_table_retime(struct shard *sh, struct hash_table *t, const void *field,
@@ -191,8 +231,7 @@ struct hash_field *hash_table_retime(struct shard *sh, struct hash_table *t, con
 	struct hash_field *f = find(t, hash, field, len);
 	BH_ASSERT(f != NULL);
 	if ((f->value_len & FIELD_TTL) == 0)
-		return renew(sh, t, hash, f, hash_field_value(f), hash_field_value_len(f),
-			     expire_ms);
+		return renew(sh, t, hash, f, hash_field_stored(f), expire_ms);
 	index_drop(sh, t, f);
 	tx_touch(sh, f->rest, sizeof(expire_ms));
 	memcpy(f->rest, &expire_ms, sizeof(expire_ms));
@@ -210,8 +249,13 @@ static void *copy_field(const void *field, void *arg)
 	const struct copying *c = arg;
 	struct hash_item item;
 	hash_table_item(field, &item);
-	struct hash_field *f = field_create(c->sh, c->to, item.field, item.field_len, item.value,
-					    item.value_len, item.expire_ms);
+	struct stored_value value = hash_field_stored(field);
+	if (value.is_compressed && arena_shard_of(field) != arena_shard_of(c->to))
+		value = compress_for_write(c->sh, hash_item_value(&item, NULL), item.value_len);
+	else if (!value.is_compressed)
+		compress_note_plain(c->sh, value.len, value.len);
+	struct hash_field *f =
+		field_create(c->sh, c->to, item.field, item.field_len, value, item.expire_ms);
 	index_add(c->sh, c->to, f);
 	return f;
 }

@@ -58,11 +58,13 @@ static struct hash open_hash(struct shard *sh, unsigned db, const struct key *k,
 	mut_before_change(sh, db, k, *e);
 	tx_lock_partition(sh, k->partition);
 	if (*e == NULL)
-		return (struct hash){ .has_dots = has_dots };
+		return (struct hash){ .has_dots = has_dots,
+				      .may_compress = compress_covers_db(db) };
 	if (has_dots || entry_dots(*e) != NULL)
 		*e = dots_adapt_entry(sh, db, k, *e);
 	struct hash h = hash_of(*e);
 	h.has_dots = has_dots;
+	h.may_compress = compress_covers_db(db);
 	h.dots = entry_dots(*e);
 	return h;
 }

@@ -11,21 +11,38 @@ bool hash_direct_count(const struct read_entry *e, uint64_t *ret)
 	return e->encoding == ENCODING_HASHTABLE && reader_count_table(e, TABLE, ret);
 }
 
+/* Locates the name and the stored value of a field. */
+static inline bool locate_field(const struct arena_view *view, const struct hash_field *f,
+				struct read_text *name, struct read_text *value,
+				bool *ret_is_compressed)
+{
+	struct hash_field head;
+	if (!reader_may_load(view, f, sizeof(*f)))
+		return false;
+	const uint64_t word = reader_word(f);
+	memcpy(&head, &word, sizeof(head));
+	name->len = head.field_len;
+	value->len = hash_field_value_len(&head);
+	*ret_is_compressed = head.is_compressed;
+	const uint64_t bytes =
+		hash_field_bytes(name->len, value->len, (head.value_len & FIELD_TTL) != 0);
+	if (!reader_may_load(view, f, bytes))
+		return false;
+	value->bytes = (const uint8_t *)f + bytes - value->len;
+	name->bytes = value->bytes - name->len;
+	return true;
+}
+
 static enum read_result match_field(const void *item, void *arg)
 {
-	const struct hash_field *f = item;
 	struct reader_search *s = arg;
-	if (!reader_may_load(s->view, f, sizeof(*f)))
+	struct read_text name;
+	bool is_compressed;
+	if (!locate_field(s->view, item, &name, s->value, &is_compressed))
 		return READ_ASK;
-	if (LOAD(f->field_len) != s->len)
+	if (name.len != s->len || !reader_equal(name.bytes, s->name, s->len))
 		return READ_ABSENT;
-	uint32_t word = LOAD(f->value_len), value_len = word & ~FIELD_TTL;
-	uint64_t bytes = hash_field_bytes(s->len, value_len, (word & FIELD_TTL) != 0);
-	if (!reader_may_load(s->view, f, bytes))
-		return READ_ASK;
-	s->value->bytes = (const uint8_t *)f + bytes - value_len;
-	s->value->len = value_len;
-	return reader_equal(s->value->bytes - s->len, s->name, s->len) ? READ_FOUND : READ_ABSENT;
+	return !is_compressed || reader_expand(s->view, s->value) ? READ_FOUND : READ_ASK;
 }
 
 struct field_walk {
@@ -36,17 +53,12 @@ struct field_walk {
 
 static enum read_result visit_field(const void *item, void *walk)
 {
-	const struct hash_field *f = item;
 	const struct field_walk *w = walk;
-	if (!reader_may_load(w->view, f, sizeof(*f)))
+	struct read_text name, value;
+	bool is_compressed;
+	if (!locate_field(w->view, item, &name, &value, &is_compressed) ||
+	    (is_compressed && !reader_expand(w->view, &value)))
 		return READ_ASK;
-	const uint32_t word = LOAD(f->value_len);
-	struct read_text name = { .len = LOAD(f->field_len) }, value = { .len = word & ~FIELD_TTL };
-	const uint64_t bytes = hash_field_bytes(name.len, value.len, (word & FIELD_TTL) != 0);
-	if (!reader_may_load(w->view, f, bytes))
-		return READ_ASK;
-	value.bytes = (const uint8_t *)f + bytes - value.len;
-	name.bytes = value.bytes - name.len;
 	return w->visit(&name, &value, w->arg) ? READ_ABSENT : READ_ASK;
 }
 

@@ -17,14 +17,14 @@ struct digest {
 static void digest_field(const struct hash_item *item, void *arg)
 {
 	struct digest *d = arg;
+	const uint8_t *value = hash_item_value(item, NULL);
 	if (item->expire_ms == 0) {
-		value_digest_member(d->sum, item->field, item->field_len, item->value,
-				    item->value_len);
+		value_digest_member(d->sum, item->field, item->field_len, value, item->value_len);
 		return;
 	}
 	buf_clear(&d->text);
 	buf_append(&d->text, &item->expire_ms, sizeof(item->expire_ms));
-	buf_append(&d->text, item->value, item->value_len);
+	buf_append(&d->text, value, item->value_len);
 	value_digest_member(d->sum, item->field, item->field_len, d->text.data, d->text.len);
 }
 
@@ -35,13 +35,14 @@ struct telling {
 
 static void emit_field(const struct hash_item *item, void *arg)
 {
+	static struct expansion room; /* the sinks may read other fields */
 	const struct telling *t = arg;
 	struct effect e = *t->base;
 	e.kind = EFFECT_HASH_SET;
 	e.scope = effect_scope(e.kind);
 	e.member = item->field;
 	e.member_len = item->field_len;
-	e.value = item->value;
+	e.value = hash_item_value(item, &room);
 	e.value_len = item->value_len;
 	e.expire_ms = item->expire_ms;
 	mut_emit(t->sh, &e);
@@ -169,9 +170,15 @@ static uint64_t table_blocks(const void *value)
 	return t->fields.count + t->fields.chained + otree_blocks(&t->expiring, &hash_due_type);
 }
 
+struct shedding {
+	struct shard *sh;
+	struct hash_table *t;
+};
+
 static void free_field(void *field, void *arg)
 {
-	arena_free(arg, field);
+	const struct shedding *s = arg;
+	hash_table_free_field(s->sh, s->t, field);
 }
 
 /* The tree goes first: it names fields. */
@@ -189,20 +196,18 @@ static bool table_shed(struct shard *sh, void *value, unsigned blocks)
 	for (uint64_t n = 0; t->fields.table != NULL; n++) {
 		if (n > blocks)
 			return false;
-		n += dict_shed(sh, &t->fields, free_field, sh, &more);
+		n += dict_shed(sh, &t->fields, free_field, &(struct shedding){ sh, t }, &more);
 	}
 	return true;
 }
 
 static uint64_t table_bytes(const struct shard *sh, const void *value, uint64_t samples)
 {
-	enum { SAMPLES_MAX = 64, BUCKET_SHARE = 12 };
+	enum { BUCKET_SHARE = 12 };
 	const struct hash_table *t = value;
-	void *some[SAMPLES_MAX];
+	void *some[HASH_SAMPLES_MAX];
 	uint64_t bytes = 0, count = t->fields.count;
-	if (samples == 0 || samples > SAMPLES_MAX)
-		samples = SAMPLES_MAX;
-	size_t n = dict_sample(&t->fields, 0, some, samples);
+	size_t n = hash_table_sample(t, samples, some);
 	for (size_t i = 0; i < n; i++)
 		bytes += arena_usable(sh, some[i]);
 	if (n > 0)
@@ -250,7 +255,7 @@ static void table_emit(struct shard *sh, const struct effect *base, const void *
 struct audit {
 	struct value_check *c;
 	const struct hash_table *t;
-	uint64_t expiring;
+	uint64_t expiring, compressed;
 };
 
 static bool claim_block(const void *ptr, uint64_t bytes, void *arg)
@@ -272,7 +277,9 @@ static bool check_field(void *item, void *arg)
 	if (!a->c->claim(a->c, f, sizeof(*f)) || !fits_block(a, f))
 		return false;
 	a->expiring += hash_field_expire(f) != 0;
-	return true;
+	a->compressed += f->is_compressed;
+	return !f->is_compressed ||
+	       a->c->claim_compressed(a->c, stored_as_compressed(hash_field_stored(f)));
 }
 
 /* The table was found good: what it holds can be looked at. */
@@ -296,6 +303,10 @@ static bool table_check(struct value_check *c, const void *value, const char **r
 	    !dict_verify(&t->fields, &hash_field_type, &fields, ret_why) ||
 	    !otree_verify(&t->expiring, &hash_due_type, &expiring, ret_why))
 		return false;
+	if (a.compressed != t->compressed) {
+		*ret_why = "a hash is wrong about its compressed fields";
+		return false;
+	}
 	if (t->is_shed == 0 && (a.expiring != t->expiring.count || t->fields.count == 0)) {
 		*ret_why = "a hash whose index of expiring fields is not complete";
 		return false;
@@ -306,6 +317,7 @@ static bool table_check(struct value_check *c, const void *value, const char **r
 static const struct value_ops value_ops_hash_table = {
 	MANY_BLOCKS_METHODS(table_copy, table_digest, table_check, table_emit, table_blocks,
 			    table_shed, table_bytes, hash_defrag),
+	.compress = &hash_compression,
 	.prefetched_dict = offsetof(struct hash_table, fields),
 };
 

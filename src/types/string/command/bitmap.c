@@ -12,6 +12,7 @@
 #include "exec/handlers.h"
 #include "types/string/command/bitmap.h"
 #include "types/string/store/string_room.h"
+#include "util/kept_text.h"
 
 enum { BYTE_BITS = 8 };
 
@@ -56,7 +57,7 @@ bool bitmap_may_write(struct exec *x, const struct entry *e, uint64_t last_bit, 
 void bitmap_end_write(struct exec *x, const struct key *k, struct entry *e, uint64_t last_bit)
 {
 	uint64_t len = string_length(e), wanted = last_bit / BYTE_BITS + 1;
-	if (wanted > len || entry_encoding(e) != ENCODING_RAW) {
+	if (wanted > len || entry_encoding(e) < ENCODING_RAW) {
 		uint64_t end = wanted > len ? wanted : len;
 		replicated_intend_bits(x->sh, end * BYTE_BITS, 0);
 		const struct watcher *savepoint = watch_savepoint(x->sh);
@@ -249,6 +250,7 @@ struct bitop {
 	enum bits_op op; /* of bitop_piece() */
 	struct source *sources;
 	uint32_t count;
+	struct kept_texts copies; /* of the compressed sources */
 };
 
 static bool bitop_parse(struct exec *x, struct bitop *ret)
@@ -375,6 +377,8 @@ static bool bitop_sources(struct exec *x, struct bitop *b, uint64_t *ret_len)
 			return false;
 		if (e)
 			s->bytes = entry_string(e, s->digits, &s->len);
+		if (e && entry_is_compressed(e) && !kept_copy(x, &b->copies, &s->bytes, s->len))
+			return false;
 		if (s->len > *ret_len)
 			*ret_len = s->len;
 	}
@@ -407,4 +411,5 @@ void run_bitop(struct exec *x)
 	b.sources = mem_calloc(b.count, sizeof(*b.sources));
 	bitop_store(x, &b);
 	mem_free(b.sources);
+	kept_text_fini(&b.copies);
 }

@@ -78,12 +78,9 @@ static struct entry *write_part(struct exec *x, const struct key *k, struct entr
 /* A string that this command looked at is "raw" from then on. */
 static struct entry *make_raw(struct exec *x, const struct key *k, struct entry *e)
 {
-	char digits[24];
-	uint64_t len;
-	if (entry_encoding(e) == ENCODING_RAW)
+	if (entry_encoding(e) >= ENCODING_RAW)
 		return e;
-	(void)entry_string(e, digits, &len);
-	return write_part(x, k, e, len, NULL, 0);
+	return write_part(x, k, e, entry_string_length(e), NULL, 0);
 }
 
 /* Writes `work` over the key's value, as much of it as differs. */

@@ -29,15 +29,10 @@ void run_mget(struct exec *x)
 void run_strlen(struct exec *x)
 {
 	struct key k;
-	char digits[NUM_I64_MAX];
-	uint64_t len = 0;
 	exec_key(x, 1, &k);
 	struct entry *e = exec_lookup(x, &k);
-	if (!exec_is_string(x, e))
-		return;
-	if (e)
-		(void)entry_string(e, digits, &len);
-	resp_write_int(x->reply, (int64_t)len);
+	if (exec_is_string(x, e))
+		resp_write_int(x->reply, e ? (int64_t)entry_string_length(e) : 0);
 }
 
 /* Positions count from 0, negative ones from the end; both ends are included. */

@@ -22,9 +22,13 @@ static struct slice bytes_of(const struct object *o, const struct entry *e)
 	struct slice value = { (const uint8_t *)"", 0 };
 	if (e == NULL)
 		return value;
-	struct buf *digits = replica_buffer(o->r);
-	buf_reserve(digits, NUM_I64_MAX);
-	value.ptr = entry_string(e, digits->data, &value.len);
+	struct buf *room = replica_buffer(o->r);
+	buf_reserve(room, NUM_I64_MAX);
+	value.ptr = entry_string(e, room->data, &value.len);
+	if (entry_is_compressed(e)) {
+		buf_append(room, value.ptr, value.len);
+		value.ptr = (const uint8_t *)room->data;
+	}
 	return value;
 }
 

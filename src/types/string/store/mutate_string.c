@@ -4,6 +4,7 @@
  *   up to ENTRY_EMBED_MAX    in the entry                         up to 44 bytes "embstr", or "raw"
  *   longer                   a block of its own, with spare       "raw"
  *                            capacity once it was patched
+ *   compressed               likewise, by its compressed length    "raw"
  *
  * A patched value is "raw" however short it is, as in Redis. Growing a block doubles its capacity
  * up to 1 MiB and adds 1 MiB from there on. One that has to move gains at least a quarter, so
@@ -33,12 +34,18 @@ static uint64_t expire_for(const struct entry *old, uint64_t expire_ms)
 	return old != NULL ? entry_expire(old) : 0;
 }
 
+/* Returns the block of a string that can be changed where it is, or NULL. */
+static struct string_block *plain_block(const struct entry *e)
+{
+	const bool is_plain = e != NULL && entry_type(e) == TYPE_STRING && !entry_is_compressed(e);
+	return is_plain ? entry_value(e) : NULL;
+}
+
 /* The old value's block if the new one is better written there, else a new block; filled. */
 static struct string_block *block_for(struct shard *sh, const struct entry *old, const void *value,
 				      uint64_t len)
 {
-	bool is_string = old != NULL && entry_type(old) == TYPE_STRING;
-	struct string_block *block = is_string ? entry_value(old) : NULL;
+	struct string_block *block = plain_block(old);
 	if (block != NULL && block->len <= OVERWRITE_MAX && len <= block->cap &&
 	    arena_resize_inplace(sh, block, sizeof(*block) + len)) {
 		tx_touch(sh, block, sizeof(*block) + block->len);
@@ -47,7 +54,7 @@ static struct string_block *block_for(struct shard *sh, const struct entry *old,
 	} else {
 		block = string_block_create(sh, len);
 	}
-	block->len = len;
+	block->len = (uint32_t)len;
 	memcpy(block->bytes, value, len);
 	return block;
 }
@@ -59,9 +66,9 @@ static struct entry *place_text(struct shard *sh, unsigned db, const struct key 
 {
 	struct entry_plan plan = { .type = TYPE_STRING, .expire_ms = expire_ms };
 	plan.encoding = len <= ENTRY_EMBSTR_MAX ? ENCODING_EMBSTR : ENCODING_RAW;
-	if (len <= ENTRY_EMBED_MAX) {
-		plan.bytes = text;
-		plan.len = (uint32_t)len;
+	const struct stored_value v = string_for_write(sh, db, text, len);
+	if (v.len <= ENTRY_EMBED_MAX || v.is_compressed) {
+		string_plan(sh, v, &plan);
 	} else {
 		tx_lock_partition(sh, k->partition);
 		plan.block = block_for(sh, old, text, len);
@@ -144,11 +151,12 @@ static struct entry *fill_string(struct shard *sh, unsigned db, const struct key
 		plan.len = (uint32_t)len;
 	} else {
 		struct string_block *block = string_block_create(sh, len);
-		block->len = len;
+		block->len = (uint32_t)len;
 		bytes = block->bytes;
 		plan.block = block;
 	}
 	fill(bytes, len, arg);
+	compress_note_plain(sh, len, len);
 	struct entry *e = mut_place(sh, db, k, old, &plan);
 	emit_raw(sh, db, k, e, bytes, len, edit);
 	return e;
@@ -239,13 +247,13 @@ static bool block_grow(struct shard *sh, struct string_block *block, uint64_t le
 	if (!arena_resize_inplace(sh, block, sizeof(*block) + grown_capacity(len)))
 		return false;
 	tx_touch(sh, block, sizeof(*block));
-	block->cap = arena_usable(sh, block) - sizeof(*block);
+	block->cap = string_block_capacity(sh, block);
 	return true;
 }
 
 bool mut_string_extend_block(struct shard *sh, const struct entry *e, uint64_t len)
 {
-	struct string_block *block = e != NULL ? entry_value(e) : NULL;
+	struct string_block *block = plain_block(e);
 	uint32_t key_len;
 	if (block == NULL || block->cap < GROW_STEP_MAX)
 		return false;
@@ -275,7 +283,7 @@ static void block_patch(struct shard *sh, struct string_block *block, const stru
 	if (p->new_len > p->old_len)
 		tx_fresh(sh, block->bytes + p->old_len, p->new_len - p->old_len);
 	patch_apply(block->bytes, p);
-	block->len = p->new_len;
+	block->len = (uint32_t)p->new_len;
 }
 
 static struct string_block *block_patched_copy(struct shard *sh, const uint8_t *old,
@@ -288,7 +296,7 @@ static struct string_block *block_patched_copy(struct shard *sh, const uint8_t *
 	if (p->old_len > 0)
 		memcpy(block->bytes, old, p->old_len);
 	patch_apply(block->bytes, p);
-	block->len = p->new_len;
+	block->len = (uint32_t)p->new_len;
 	return block;
 }
 
@@ -305,7 +313,8 @@ static struct entry *patch_string(struct shard *sh, unsigned db, const struct ke
 	p.new_len = offset + len > p.old_len ? offset + len : p.old_len;
 	struct entry_plan plan = { .type = TYPE_STRING, .encoding = ENCODING_RAW };
 	plan.expire_ms = expire_for(e, TTL_KEEP);
-	plan.block = e != NULL ? entry_value(e) : NULL;
+	plan.block = plain_block(e);
+	compress_note_plain(sh, p.new_len, plan.block != NULL ? p.new_len - p.old_len : p.new_len);
 	if (p.new_len <= ENTRY_EMBED_MAX) {
 		if (p.old_len > 0)
 			memcpy(embedded, old, p.old_len);
@@ -367,7 +376,7 @@ void mut_string_reserve(struct shard *sh, unsigned db, const struct key *k, stru
 			uint64_t len)
 {
 	struct entry_plan plan = entry_plan_of(e);
-	const struct string_block *old = plan.block;
+	const struct string_block *old = plain_block(e);
 	if (old == NULL || old->cap >= len)
 		return;
 	struct string_block *block = string_block_create(sh, grown_capacity(len));

@@ -12,11 +12,7 @@ bool mut_string_extend_block(struct shard *sh, const struct entry *e, uint64_t l
 /* Returns 0 for NULL. */
 static inline uint64_t string_length(const struct entry *e)
 {
-	char digits[NUM_I64_MAX];
-	uint64_t len = 0;
-	if (e)
-		(void)entry_string(e, digits, &len);
-	return len;
+	return e ? entry_string_length(e) : 0;
 }
 
 #endif

@@ -37,5 +37,6 @@ static const struct value_ops value_ops_raw = {
 
 const struct type_ops string_value = {
 	.encodings[ENCODING_RAW] = &value_ops_raw,
+	.encodings[ENCODING_COMPRESSED] = &value_ops_raw,
 	.fold = &cell_fold,
 };

@@ -1,0 +1,43 @@
+/* Decides when compression passes run and dictionaries are trained (ADR 262). All functions run
+ * between transactions. */
+#ifndef BULKHEAD_WORKER_MEMORY_COMPRESSOR_H
+#define BULKHEAD_WORKER_MEMORY_COMPRESSOR_H
+
+#include <ev.h>
+
+#include "bulkhead/store/compress.h"
+#include "memory/training.h"
+
+struct worker;
+
+/* It runs a pass, waits for the training that has followed one, or does neither. */
+struct compressor {
+	struct compress_pass pass;
+	struct training training;
+	bool is_passing;
+	bool has_prepared;      /* the last pass began when more than half of the memory was used */
+	unsigned futile;        /* trainings in a row that have found no better dictionary */
+	uint64_t not_before_ms; /* monotonic: the next pass, unless memory is short */
+	uint64_t next_slice_ns;
+	struct ev_timer wakeup;
+	/* When the pass began: */
+	uint64_t pending_bytes, data_bytes, retirements, codec_ns;
+	uint64_t pass_ns; /* that it has taken since */
+	struct codec_stats published;
+	uint64_t load_checked_bytes;
+};
+
+void compressor_apply_settings(struct worker *w);
+/* Frees and retires dictionaries, starts a pass if one is due, and publishes the figures. */
+void compressor_tick(struct worker *w);
+/* Runs one short slice if it is due. Returns true if it did. */
+bool compressor_step(struct worker *w);
+/* Returns true if compression is expected to make room, so that eviction or a refusal can wait. */
+bool compressor_can_make_room(const struct worker *w);
+/* Takes one step towards that, at once. It may sleep briefly for the trainer. */
+void compressor_make_room(struct worker *w);
+/* During recovery: near a limit, compresses what has been loaded, and has the rest compressed as it
+ * arrives. That blocks until a dictionary has been trained. */
+void compressor_follow_load(struct worker *w);
+
+#endif
