@@ -11,12 +11,11 @@
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/io.h"
 #include "bulkhead/base/log.h"
+#include "bulkhead/command/acl.h"
 #include "bulkhead/ipc/trainer.h"
 #include "bulkhead/ipc/version.h"
 
 #include "jobs-local.h"
-
-#define ALL_KEYS "* "
 
 static uint64_t waiting; /* a bit for each shard */
 static struct buf patterns;
@@ -24,52 +23,96 @@ static uint64_t patterns_generation = UINT64_MAX;
 
 /* ---- the audience ---- */
 
-static bool skip_prefix(const char **at, const char *end, const char *prefix)
+static bool allows(const struct acl_selector *s, unsigned command)
 {
-	const size_t len = strlen(prefix);
-	const bool has_it = (size_t)(end - *at) >= len && memcmp(*at, prefix, len) == 0;
-
-	*at += has_it ? len : 0;
-	return has_it;
+	return s->commands[command / 64] >> command % 64 & 1;
 }
 
-/* Takes a user's line, and collects the patterns that it may read. Returns true if it may write
- * some key, and may not read all. Parsing the commands too would take long for 10,000 users. */
-static bool is_restricted_writer(const char *at, const char *end, struct buf *readable)
+static bool may_write(const struct acl_selector *s)
 {
-	bool writes = false, reads_all = false;
+	bool has_key = s->keys.is_all, has_command = false;
+
+	for (uint32_t i = 0; i < s->keys.count; i++)
+		has_key |= (s->keys.at[i].access & ACL_MAY_WRITE) != 0;
+	for (unsigned i = 0; i < COMMAND__COUNT && has_key && !has_command; i++)
+		has_command = (command_table[i].flags & CMD_WRITE) && allows(s, i);
+	return has_command;
+}
+
+/* Appends the patterns of the keys on which the user may run the command. Returns true if that is
+ * every key. */
+static bool put_readable(const struct acl_user *u, unsigned command, enum trainer_kind kind,
+			 struct buf *out)
+{
+	bool reads_all = false;
+
+	for (const struct acl_selector *s = u->selectors; s < u->selectors + u->selector_count;
+	     s++) {
+		if (!allows(s, command))
+			continue;
+		reads_all |= s->keys.is_all;
+		if (s->keys.is_all)
+			buf_printf(out, "%c* ", kind);
+		for (const struct acl_pattern *p = s->keys.at; p < s->keys.at + s->keys.count;
+		     p++) {
+			if (!(p->access & ACL_MAY_READ))
+				continue;
+			reads_all |= p->len == 1 && p->text[0] == '*';
+			buf_printf(out, "%c%.*s ", kind, (int)p->len, p->text);
+		}
+	}
+	return reads_all;
+}
+
+/* Returns true if the user may write some key, and may not read all. */
+static bool is_restricted_writer(const char *rules, size_t len, struct buf *readable)
+{
+	struct acl_user u;
+	bool writes = false;
 
 	buf_clear(readable);
-	for (unsigned word = 0; at < end; word++, at++) {
-		const char *word_end = memchr(at, ' ', (size_t)(end - at));
-		word_end = word_end != NULL ? word_end : end;
-		(void)skip_prefix(&at, word_end, "(");
-		const bool is_rule = word >= 2; /* after "user NAME" */
-		const bool does_both = is_rule && skip_prefix(&at, word_end, "~");
-		if (does_both || (is_rule && skip_prefix(&at, word_end, "%R~"))) {
-			reads_all |= word_end - at == 1 && *at == '*';
-			buf_append(readable, at, (size_t)(word_end - at));
-			buf_append_str(readable, " ");
-		} else {
-			writes |= is_rule && skip_prefix(&at, word_end, "%W~");
-		}
-		writes |= does_both;
-		at = word_end;
-	}
-	return writes && !reads_all;
+	acl_user_init(&u, false);
+	const bool is_known = acl_user_parse(&u, rules, len, false) == NULL;
+	for (uint32_t i = 0; i < u.selector_count; i++)
+		writes |= may_write(&u.selectors[i]);
+	const bool reads_strings =
+		is_known && put_readable(&u, COMMAND_get, TRAINER_STRING, readable);
+	const bool reads_fields =
+		is_known && put_readable(&u, COMMAND_hget, TRAINER_FIELD, readable);
+	acl_user_free(&u);
+	return !is_known || (writes && !(reads_strings && reads_fields));
 }
 
+/* Takes a line "user NAME RULES", and returns where the rules for keys and commands begin. */
+static const char *skip_logins(const char *at, const char *end)
+{
+	for (unsigned words = 0; at < end && (words < 2 || !strchr("~%&+(", *at)); words++) {
+		const char *blank = memchr(at, ' ', (size_t)(end - at));
+		at = blank != NULL ? blank + 1 : end;
+	}
+	return at;
+}
+
+/* Many users with the same permissions are parsed once. */
 static void find_patterns(const struct buf *users)
 {
 	struct buf readable = { 0 };
+	const char *last = "";
+	size_t last_len = 0;
 	bool is_restricted = false;
 
 	buf_clear(&patterns);
-	buf_append_str(&patterns, ALL_KEYS);
+	buf_printf(&patterns, "%c* %c* ", TRAINER_STRING, TRAINER_FIELD);
 	for (size_t at = 0; at < users->len && patterns.len > 0;) {
 		const char *line = users->data + at, *end = memchr(line, '\n', users->len - at);
+		const char *rules = skip_logins(line, end);
+		const size_t len = (size_t)(end - rules);
+		const bool is_repeated = len == last_len && memcmp(rules, last, len) == 0;
+
 		at = (size_t)(end + 1 - users->data);
-		if (!is_restricted_writer(line, end, &readable))
+		last = rules;
+		last_len = len;
+		if (is_repeated || !is_restricted_writer(rules, len, &readable))
 			continue;
 		const bool is_same = readable.len == patterns.len &&
 				     memcmp(readable.data, patterns.data, patterns.len) == 0;

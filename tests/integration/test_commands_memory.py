@@ -1,5 +1,6 @@
 """maxmemory with each policy: what is evicted, that memory stays under the limit, and that a server which
 may not evict says so and goes on serving."""
+import functools
 import os
 import random
 import signal
@@ -13,6 +14,12 @@ OOM = "OOM command not allowed when used memory > 'maxmemory'."
 POLICIES = ["allkeys-lru", "allkeys-lfu", "allkeys-random", "volatile-lru", "volatile-lfu",
             "volatile-random", "volatile-ttl"]
 VALUE = 4000
+
+
+@functools.cache
+def noise(size):
+    """A value that does not compress."""
+    return random.Random(size).randbytes(size)
 
 
 def used(server, wire):
@@ -41,7 +48,7 @@ def limit_to(server, wire, policy, megabytes):
 
 def fill(wire, count, prefix="k", ttl=None, size=VALUE):
     """`count` keys one after the other; the replies that were errors."""
-    value = "v" * size
+    value = noise(size)
     errors = []
     for begin in range(0, count, 500):
         replies = wire.pipeline([("SET", f"{prefix}:{i}", value, *(("EX", ttl) if ttl else ()))
@@ -81,7 +88,7 @@ def test_volatile_policies_spare_keys_without_expiry(server, policy):
     errors = fill(wire, 2500, prefix="more")
     assert errors and all(e == ReplyError(OOM) for e in errors)
     assert wire("EXISTS", *[f"stays:{i}" for i in range(1000)]) == 1000
-    assert wire("GET", "stays:1") == b"v" * VALUE
+    assert wire("GET", "stays:1") == noise(VALUE)
 
 
 def test_volatile_ttl_takes_the_nearest_first(server):
@@ -106,7 +113,7 @@ def test_used_keys_stay(server, policy, hot, cold):
     wire = server.wire()
     server.config_set("maxmemory-samples", "10", wire)
     limit_to(server, wire, policy, 13)
-    wire("SET", "pattern", "v" * VALUE)
+    wire("SET", "pattern", noise(VALUE))
     payload = wire("DUMP", "pattern")
     for name, how in (("hot", hot), ("cold", cold)):
         replies = wire.pipeline([("RESTORE", f"{name}:{i}", 10000000, payload, *how)
@@ -249,12 +256,12 @@ def test_a_large_key_stays_while_there_is_room(server):
     wire = server.wire()
     limit_to(server, wire, "allkeys-lru", 16)
     for i in range(20):
-        assert wire("RPUSH", "queue", *["v" * VALUE] * 100) == 100 * (i + 1)
+        assert wire("RPUSH", "queue", *[noise(VALUE)] * 100) == 100 * (i + 1)
     assert server.info("stats", wire)["evicted_keys"] == "0"
 
 
 def restore_cold(wire, prefix, count, policy):
-    wire("SET", "pattern", "v" * VALUE)
+    wire("SET", "pattern", noise(VALUE))
     payload = wire("DUMP", "pattern")
     wire("DEL", "pattern")
     how = ("FREQ", 0) if policy.endswith("lfu") else ("IDLETIME", 90000)
@@ -335,7 +342,7 @@ def test_eviction_of_many_sizes(server):
     rng = random.Random(4)
     for _ in range(40):
         sizes = [int(2 ** rng.uniform(0, 17)) for _ in range(60)]
-        replies = wire.pipeline([("SET", f"k{rng.randrange(3000)}", "v" * n) for n in sizes])
+        replies = wire.pipeline([("SET", f"k{rng.randrange(3000)}", noise(n)) for n in sizes])
         assert replies == ["OK"] * 60
     await_event("memory is under the limit", lambda: used(server, wire) <= limit * 1.05)
     wire("FLUSHALL")
@@ -370,7 +377,7 @@ def test_lrm_evicts_what_was_only_read(start, policy):
     node = start("four_shards", maxmemory_samples=10)
     wire = node.wire()
     limit_to(node, wire, policy, 13)
-    wire("SET", "pattern", "v" * VALUE)
+    wire("SET", "pattern", noise(VALUE))
     payload = wire("DUMP", "pattern")
     names = {kind: [f"{kind}:{i}" for i in range(1000)] for kind in ("read", "written")}
     wire.pipeline([("RESTORE", name, 10000000, payload, "IDLETIME", 90000) for name in names["read"] + names["written"]])

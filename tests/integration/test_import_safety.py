@@ -79,7 +79,7 @@ def test_pipe_is_spooled(node, tmp_path):
 def test_a_source_that_does_not_fit_brings_the_old_data_back(start, tmp_path, kind):
     node, spool = start("one_shard"), tmp_path / "spool"
     node.config_set("maxmemory", int(node.info("memory")["used_memory"]) + 1000000)
-    writes, redis = [["SET", i, "x" * 50000] for i in range(200)], start("redis", repl_diskless_sync_delay=0)
+    writes, redis = [["SET", i, os.urandom(50000)] for i in range(200)], start("redis", repl_diskless_sync_delay=0)
     redis.wire().pipeline([*writes, ["SAVE"]])
     (tmp_path / "aof").write_bytes(b"".join(harness.resp(*words) for words in writes))
     source = {"rdb": [redis.directory / "dump.rdb"], "aof": [tmp_path / "aof"], "live": ["--from", f"redis://127.0.0.1:{redis.port}"]}

@@ -172,7 +172,7 @@ def test_eviction_removes_keys_on_the_peer(pair):
     pair[1].config_set("maxmemory-policy", "allkeys-lru")
     pair[1].config_set("maxmemory", "6mb")
     for i in range(300):
-        writer("SET", i, b"x" * 50000)
+        writer("SET", i, random.Random(i).randbytes(50000))
     await_event("the writer has lost keys", lambda: writer("DBSIZE") < 130)
     cluster.await_equal(pair)
 

@@ -342,9 +342,15 @@ class Cluster:
         return {f"BULKHEAD_{name.upper()}": value for name, value in values.items()
                 if name not in settings and name.replace("_", "-") not in self.config}
 
+    def _limit_environment(self):
+        """A test that sets a memory limit usually fills it with repeated bytes, which must take their full size."""
+        names = " ".join([*self.settings, self.config]).replace("-", "_")
+        has_limit = "node_memory" in names or "maxmemory" in names
+        return {"BULKHEAD_COMPRESSION": "no"} if has_limit and "compression" not in self.settings else {}
+
     def launch(self):
         """Starts the supervisor and waits for nothing."""
-        environment = {**self._member_environment(), **(self.environment or {})}
+        environment = {**self._member_environment(), **self._limit_environment(), **(self.environment or {})}
         options = {"env": {**os.environ, **environment}} if environment else {}
         with open(self.log_path, "ab") as log:
             self.process = (self.manager or subprocess).Popen(

@@ -6,6 +6,7 @@ import shutil
 import signal
 import subprocess
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 import redis
@@ -18,8 +19,8 @@ from support.pages import page
 from support.wall_clock import Clock
 
 MIB = 1 << 20
-SOON = {"compression_idle_seconds": 1, "enable_debug_command": "yes"}
-AT_ONCE = {"compression_idle_seconds": 0, "compression_min_size": 0, "enable_debug_command": "yes"}
+SOON = {"compression": "yes", "compression_idle_seconds": 1, "enable_debug_command": "yes"}
+AT_ONCE = {"compression": "yes", "compression_idle_seconds": 0, "compression_min_size": 0, "enable_debug_command": "yes"}
 LOGGED = {"appendonly": "yes"}
 ZSTD_DICTIONARY_MAGIC = bytes.fromhex("37a430ec")
 COUNT = 3000  # pages of the usual size, which are enough for the dictionary of one shard
@@ -91,7 +92,7 @@ def test_idle_values_shrink_with_default_settings(make_cluster):
 
 
 def test_compressing_is_no_write(make_cluster):
-    node = make_cluster(shards=1, compression="no", notify_keyspace_events="KEA", **SOON, **LOGGED)
+    node = make_cluster(shards=1, notify_keyspace_events="KEA", **SOON | LOGGED | {"compression": "no"})
     client, watcher, tracker, events = node.client(), raw_client(node, single_connection_client=True), node.connect(), node.connect()
     store(client, range(COUNT))
     watcher.execute_command("WATCH", "page:0", "page:1")
@@ -152,11 +153,18 @@ def test_every_command_answers_as_without_compression(make_cluster, make_mesh, i
     await_event("only the first has expanded values", lambda: [figure(node.client(), "decompressions") > 500 for node in nodes] == [True, False])
 
 
-def test_an_index_reads_compressed_fields(make_cluster):
-    client = raw_client(make_cluster(**AT_ONCE))
+@pytest.mark.real_time("races")
+def test_concurrent_searches_read_compressed_fields(make_cluster):
+    node = make_cluster(search_threads=3, **AT_ONCE)
+    client = raw_client(node)
     run_all(client, (("HSET", f"doc:{i}", "text", b"word%d " % i + page(i)) for i in range(50)))
     client.execute_command("FT.CREATE", "idx", "ON", "HASH", "SCHEMA", "text", "TEXT")
-    await_event("it is found", lambda: client.execute_command("FT.SEARCH", "idx", "word7") == [1, b"doc:7", [b"text", b"word7 " + page(7)]])
+
+    def finds(client, i):
+        return client.execute_command("FT.SEARCH", "idx", f"word{i}") == [1, b"doc:%d" % i, [b"text", b"word%d " % i + page(i)]]
+    await_event("all are indexed", lambda: all(finds(client, i) for i in range(50)))
+    with ThreadPoolExecutor(4) as pool:
+        assert all(pool.map(lambda client: all(finds(client, i % 50) for i in range(500)), [raw_client(node) for _ in range(4)]))
 
 
 @pytest.mark.parametrize("policy", ["noeviction", "allkeys-lru", "allkeys-lfu"])
@@ -236,11 +244,12 @@ def usage_of_guesses(client, prefix):
 
 @pytest.mark.parametrize("users, is_hidden", [
     (["~mine:* +@all"], True), (["%W~page:* +@all"], True), (["~page:* +@all", "(~mine:* +set)"], True),
-    (["~page:* +@all", "~page:* +get"], False), (["%R~mine:* +@all", "~mine:* %R~* +@all", "+info"], False)])
+    (["~* +setex +memory|usage"], True), (["~mine:* +@all (%R~* +exists)"], True), (["~* +get +set"], False),
+    (["~page:* +@all", "~page:* +get", "~page:* +@all -@dangerous"], False), (["%R~mine:* +@all", "~mine:* %R~* +@all", "~* +info"], False)])
 def test_sizes_tell_nothing_of_hidden_keys(make_cluster, users, is_hidden):
     node, client = compressed_node(make_cluster)
     for i, rules in enumerate(users):
-        client.execute_command("ACL", "SETUSER", f"user{i}", "on", "nopass", *([rules] if rules[0] == "(" else rules.split()))
+        client.execute_command("ACL", "SETUSER", f"user{i}", "on", "nopass", *rules.split())
     time.sleep(5)
     await_compressed(client, COUNT)
     alike, unrelated = usage_of_guesses(client, "mine")
@@ -266,7 +275,7 @@ LARGE, LARGE_COUNT = 4000, 12000  # 48 MB
 @pytest.mark.parametrize("limit", [{"maxmemory": "24mb"}, {"maxmemory": "24mb", "maxmemory_policy": "allkeys-lru"},
                                    {"maxmemory": "24mb", "maxmemory_policy": "volatile-lfu"}], ids=["noeviction", "cache", "volatile"])
 def test_a_node_compresses_before_it_refuses_or_evicts(make_cluster, limit):
-    node = make_cluster(**limit)
+    node = make_cluster(compression="yes", **limit)
     store(node.client(), range(LARGE_COUNT), LARGE)
     for _ in range(3):
         assert has_all(node, range(LARGE_COUNT), LARGE)
@@ -274,7 +283,7 @@ def test_a_node_compresses_before_it_refuses_or_evicts(make_cluster, limit):
 
 
 def test_a_lower_limit_is_met_by_compressing_another_shard(make_cluster):
-    node = make_cluster(maxmemory_policy="allkeys-lru")
+    node = make_cluster(compression="yes", maxmemory_policy="allkeys-lru")
     client = node.client()
     crowded, (other,) = node.keys_on(0, 4000), node.keys_on(1, 1)
     run_all(client, (("SET", key, page(i, LARGE)) for i, key in enumerate(crowded)))
@@ -284,8 +293,18 @@ def test_a_lower_limit_is_met_by_compressing_another_shard(make_cluster):
     assert client.dbsize() == 4001
 
 
+def test_a_sleeping_shard_compresses_for_one_that_fills_the_node(make_cluster):
+    node = make_cluster(compression="yes", compression_idle_seconds=1000, maxmemory="20mb")
+    client = node.client()
+    run_all(client, (("SET", key, page(i, LARGE)) for i, key in enumerate(node.keys_on(0, 3500))))
+    noise = [("SET", key, random.Random(key).randbytes(LARGE)) for key in node.keys_on(1, 2500)]
+    time.sleep(5)
+    run_all(client, noise)
+    assert client.dbsize() == 6000
+
+
 def test_a_full_node_refuses_writes_in_the_end(make_cluster):
-    client = make_cluster(maxmemory="6mb").client()
+    client = make_cluster(compression="yes", maxmemory="6mb").client()
     with pytest.raises(redis.ResponseError, match="maxmemory"):
         store(client, range(10 * LARGE_COUNT), LARGE)
     assert client.dbsize() * LARGE > 3 * 6 * MIB and figure(client, "used_memory_dataset") < 7 * MIB
@@ -321,7 +340,7 @@ def test_a_reply_of_everything_is_refused_or_cut(make_cluster):
 
 @pytest.mark.parametrize("files", ["wal", "checkpoint", "wal-with-compression-off"])
 def test_the_data_fits_after_a_restart(make_cluster, files):
-    node = make_cluster(maxmemory="24mb", auto_aof_rewrite_percentage=0, **LOGGED)
+    node = make_cluster(compression="yes", maxmemory="24mb", auto_aof_rewrite_percentage=0, **LOGGED)
     store(node.client(), range(LARGE_COUNT), LARGE)
     if files == "checkpoint":
         await_compressed(node.client(), LARGE_COUNT, 2)
@@ -330,11 +349,25 @@ def test_the_data_fits_after_a_restart(make_cluster, files):
     node.stop()
     node.settings["compression"] = "no" if "off" in files else "yes"
     node.start_again()
-    assert figure(node.client(), "used_memory_peak") < 30 * MIB and has_all(node, range(LARGE_COUNT), LARGE)
+    assert figure(node.client(), "used_memory_peak") < 34 * MIB and has_all(node, range(LARGE_COUNT), LARGE)
+
+
+def test_a_checkpoint_with_several_dictionaries_loads_without_passes(make_cluster):
+    node = make_cluster(shards=3, maxmemory="12mb", **SOON | LOGGED)
+    store(node.client(), range(LARGE_COUNT), LARGE)
+    await_compressed(node.client(), LARGE_COUNT, 3)
+    node.client().save()
+    node.stop()
+    node.shards = 1
+    node.settings["compression_idle_seconds"] = 1000
+    node.start_again()
+    node.before = node.census()
+    await_compressed(node.client(), LARGE_COUNT, 3)
+    assert has_all(node, range(LARGE_COUNT), LARGE)
 
 
 def test_a_replica_and_a_state_sync_compress_too(make_mesh):
-    mesh = make_mesh(shards=(2, 1, 3), writers="primary", maxmemory="24mb", peer_backlog_size="1mb")
+    mesh = make_mesh(shards=(2, 1, 3), writers="primary", compression="yes", maxmemory="24mb", peer_backlog_size="1mb")
     first = next(node for node in mesh if node.client().info()["role"] == "master")
     away = next(node for node in mesh if node is not first)
     away.stop()

@@ -85,7 +85,7 @@ class Deployment:
         self.operator = loop.Lock()
         first_programs = plan.get("upgrade_from", programs)
         if Path(first_programs, "bulkhead-trainer").exists():  # older releases refuse these settings
-            self.settings |= self.setup["compression"] or {}
+            self.settings |= self.setup["compression"]
         self.nodes = [Node(host, first_programs, self._settings_of(host)) for host in range(1, self.mode.nodes + 1)]
         self.followers = [Node(FOLLOWER_HOST, programs, self._settings_of_follower())] if self.setup["follower"] else []
         self.clock_skew = machine["clock_skew"]

@@ -224,7 +224,7 @@ def draw(seed, mode_name=None, theme=None):
         },
         "rounds": [_draw_round(rng, mode, theme, setup) for _ in range(rng.randint(1, 3))],
     }
-    setup["compression"] = {name: rng.choice(values) for name, values in COMPRESSION.items()} if rng.random() < 0.3 else None
+    setup["compression"] = {name: rng.choice(values) for name, values in COMPRESSION.items()} if rng.random() < 0.3 else {}
     for round_ in plan["rounds"] if setup["compression"] else []:
         round_["applications"] = sorted([*round_["applications"], "pages"])
     return plan

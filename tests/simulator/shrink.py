@@ -17,7 +17,8 @@ def _parts(plan):
     for kind in ("steps", "applications"):
         for i, round_ in enumerate(plan["rounds"]):
             yield from (("rounds", i, kind, j) for j in reversed(range(len(round_[kind]))))
-    yield from (("setup", name) for name in ("fill", "member_down", "archive", "compression") if plan["setup"][name])
+    yield from (("setup", name) for name in ("fill", "member_down", "archive") if plan["setup"][name])
+    yield from (("setup", "compression", name) for name in plan["setup"]["compression"])
     yield from (("setup", "settings", name) for name in list(plan["setup"]["settings"]) if name not in NEEDED_SETTINGS)
 
 

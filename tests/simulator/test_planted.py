@@ -69,7 +69,7 @@ def features(planned):
     setup, last = planned["setup"], planned["rounds"][-1]
     flags = setup | {"later_round": len(planned["rounds"]) > 1, "one_step": len(last["steps"]) == 1}
     words = {name for name, value in flags.items() if value} | set(last["applications"])
-    words.update(f"{name}={value}" for name, value in (setup["settings"] | (setup["compression"] or {}) | planned["machine"]).items())
+    words.update(f"{name}={value}" for name, value in (setup["settings"] | setup["compression"] | planned["machine"]).items())
     steps = [step_words(step) for step in last["steps"]]
     return words.union(*steps, map(",".join, itertools.product(*steps)))
 

@@ -35,7 +35,8 @@ def test_what_an_export_maps_from_disk_is_no_memory(tmp_path):
     """Tasks stall so often that the node measures the exporter several times while it has the list mapped."""
     planned = plan.draw(1)
     planned["mode"] = "single"
-    planned["setup"] = dict.fromkeys(planned["setup"], False) | {"settings": {"node-memory": "96mb", "maxmemory": "48mb"}, "fill": "list"}
+    planned["setup"] = dict.fromkeys(planned["setup"], False) | {"settings": {"node-memory": "96mb", "maxmemory": "48mb"}, "fill": "list",
+                                                                 "compression": {}}
     planned["machine"] |= {"preempt_one_in": 1, "stall_one_in": 3, "stall_max": 0.02}
     planned["rounds"] = [{"seed": 1, "applications": ["ledger"], "steps": []}]
     (tmp_path / "plan.json").write_text(json.dumps(planned))

@@ -1,10 +1,11 @@
 /* What bulkhead-trainer reads and writes on its one socket (ADR 262). The supervisor writes the
  * first part, and then passes its end to the worker that has asked with CONTROL_TRAIN.
  *
- *   supervisor  struct trainer_greeting | key patterns, each followed by a blank
+ *   supervisor  struct trainer_greeting | patterns
  *   worker      struct trainer_request | the current dictionary | records
  *   trainer     struct trainer_result | the new dictionary
  *
+ *   pattern     enum trainer_kind as a letter | a pattern of keys | a blank
  *   record      struct trainer_record | key | the beginning of a value
  */
 #ifndef BULKHEAD_IPC_TRAINER_H
@@ -23,7 +24,7 @@ enum {
 
 #define TRAINER_SANDBOX_OPTION "--sandbox"
 
-/* Only the values of keys that match a pattern may enter the dictionary. */
+/* Only the values that match a pattern of their kind may enter the dictionary. */
 struct trainer_greeting {
 	uint64_t audience; /* identifies the patterns */
 	uint32_t abi, patterns_len;
@@ -33,8 +34,10 @@ struct trainer_request {
 	uint32_t dictionary_len, records_len;
 };
 
+enum trainer_kind { TRAINER_STRING = 's', TRAINER_FIELD = 'f' };
+
 struct trainer_record {
-	uint16_t key_len, value_len;
+	uint16_t kind, key_len, value_len;
 };
 
 struct trainer_result {

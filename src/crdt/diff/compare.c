@@ -111,13 +111,23 @@ const struct comparison *compare_find(const struct replica *r, unsigned partitio
 	return c != NULL && c->id == id && c->stage == stage && is_valid(r, c) ? c : NULL;
 }
 
+/* The walks measure plain values. They are taken to compress as well as the shard's others. */
+static int64_t as_stored(const struct replica *r, const struct comparison *c, int64_t bytes)
+{
+	const struct dictionary_use use = dictionaries_sum(r->sh);
+	const uint64_t data = memory_data_bytes(r->sh);
+	if (c->is_whole || use.plain_bytes <= use.stored_bytes)
+		return bytes;
+	return (int64_t)((__int128)bytes * data / (data + use.plain_bytes - use.stored_bytes));
+}
+
 /* The walks measure the growth, but miss or repeat the source's writes meanwhile. Within that
  * error the sizes of the two partitions decide, which are only sampled. */
 int64_t compare_growth(const struct replica *r, const struct comparison *c)
 {
 	const int64_t sampled = (int64_t)(c->their_bytes - size_estimate(r, c->partition));
-	const int64_t low = c->growth - (int64_t)c->changed_bytes,
-		      high = c->growth + (int64_t)c->changed_bytes;
+	const int64_t low = as_stored(r, c, c->growth - (int64_t)c->changed_bytes),
+		      high = as_stored(r, c, c->growth + (int64_t)c->changed_bytes);
 	return sampled < low ? low : sampled > high ? high : sampled;
 }
 
@@ -486,8 +496,9 @@ static enum refusal check_limits(const struct replica *r, const struct compariso
 	if (has_too_many_tasks(c) || c->restart_count > RESTARTS_MAX ||
 	    (most != 0 && MAX(c->changed_bytes, c->copy.offset) > most))
 		return REFUSAL_GAP;
-	return most != 0 && c->growth > (int64_t)(most + c->changed_bytes) ? REFUSAL_MEMORY
-									   : REFUSAL_NONE;
+	return most != 0 && as_stored(r, c, c->growth) > (int64_t)(most + c->changed_bytes)
+		       ? REFUSAL_MEMORY
+		       : REFUSAL_NONE;
 }
 
 /* An element is too large for a diff, or the copy is wanted anyway. The states so far are void. */

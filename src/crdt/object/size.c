@@ -13,6 +13,7 @@ struct scale {
 	const struct shard *sh;
 	uint64_t keys, bytes, limit;
 	const struct object_type *const *types;
+	bool is_stored;         /* values count as they are stored, not as they are sent */
 	uint64_t counted_bytes; /* of the values that were not just sampled */
 };
 
@@ -20,11 +21,13 @@ struct scale {
  * if that seems cheap, or if the estimate is impossible. */
 static uint64_t weigh_value(struct scale *s, const struct entry *e)
 {
-	const uint64_t sampled = value_bytes(s->sh, e, SAMPLES);
+	uint64_t (*bytes)(const struct shard *, const struct entry *, uint64_t) =
+		s->is_stored ? value_stored_bytes : value_bytes;
+	const uint64_t sampled = bytes(s->sh, e, SAMPLES);
 	if (s->counted_bytes + sampled > COUNTED_BYTES_MAX && sampled <= memory_data_bytes(s->sh))
 		return sampled;
 	s->counted_bytes += sampled;
-	return value_bytes(s->sh, e, 0);
+	return bytes(s->sh, e, 0);
 }
 
 static void weigh_entry(void *item, void *arg)
@@ -123,7 +126,7 @@ static void weigh_memory(void *item, void *arg)
 static uint64_t estimate_table(const struct replica *r, unsigned db, unsigned partition)
 {
 	const struct keyspace *ks = keyspace_at(r->sh, db, partition);
-	struct scale s = { .sh = r->sh, .types = r->types };
+	struct scale s = { .sh = r->sh, .types = r->types, .is_stored = true };
 	uint64_t cursor = 0;
 	if (ks == NULL)
 		return 0;

@@ -47,10 +47,12 @@ static char *read_part(size_t len, size_t len_max)
 	return part;
 }
 
-static bool is_permitted(const char *patterns, const char *key, size_t len)
+static bool is_permitted(const char *patterns, struct trainer_record record, const char *key)
 {
 	for (const char *end; (end = strchr(patterns, ' ')) != NULL; patterns = end + 1) {
-		if (glob_match(patterns, (size_t)(end - patterns), key, len, false))
+		if (*patterns == record.kind &&
+		    glob_match(patterns + 1, (size_t)(end - patterns - 1), key, record.key_len,
+			       false))
 			return true;
 	}
 	return false;
@@ -76,7 +78,7 @@ static void read_records(size_t left, const char *patterns, struct values *taugh
 		left -= sizeof(record) + len;
 		if (n % HELD_OUT_SHARE == 0)
 			add_value(held_out, bytes + record.key_len, record.value_len);
-		else if (is_permitted(patterns, bytes, record.key_len))
+		else if (is_permitted(patterns, record, bytes))
 			add_value(taught, bytes + record.key_len, record.value_len);
 	}
 }

@@ -1,6 +1,7 @@
 /* The calls of libzstd, and this process's private copies of the dictionaries that it uses. */
 #include "compress/compress-local.h"
 
+#include <pthread.h>
 #include <zstd.h>
 
 #include "bulkhead/base/clock.h"
@@ -36,6 +37,8 @@ static struct decoder {
 } *decoders;
 
 static ZSTD_DCtx *decoding;
+/* Guards the two above, because the threads of the search process read hashes. */
+static pthread_mutex_t decoding_lock = PTHREAD_MUTEX_INITIALIZER;
 
 static uint32_t checksum(uint64_t dictionary_id, struct compressed c)
 {
@@ -83,10 +86,14 @@ static const ZSTD_DDict *find_decoder(struct codec_dictionary d)
 
 bool codec_accepts(struct codec_dictionary d)
 {
-	return find_decoder(d) != NULL;
+	pthread_mutex_lock(&decoding_lock);
+	const bool is_accepted = find_decoder(d) != NULL;
+	pthread_mutex_unlock(&decoding_lock);
+	return is_accepted;
 }
 
-uint32_t codec_expand(struct codec_dictionary d, struct compressed c, struct expansion *room)
+static uint32_t expand_locked(struct codec_dictionary d, struct compressed c,
+			      struct expansion *room)
 {
 	static uint8_t copy[COMPRESSED_BYTES_MAX];
 	if (c.len > sizeof(copy))
@@ -107,6 +114,14 @@ uint32_t codec_expand(struct codec_dictionary d, struct compressed c, struct exp
 	codec_stats.expansions++;
 	codec_stats.expand_ns += clock_mono_ns() - begun_ns;
 	return got == len ? len : 0;
+}
+
+uint32_t codec_expand(struct codec_dictionary d, struct compressed c, struct expansion *room)
+{
+	pthread_mutex_lock(&decoding_lock);
+	const uint32_t len = expand_locked(d, c, room);
+	pthread_mutex_unlock(&decoding_lock);
+	return len;
 }
 
 /* ---- compressing ---- */
@@ -169,6 +184,7 @@ void codec_tick(uint64_t mono_ms)
 	if (!encoder.is_used)
 		free_encoder();
 	encoder.is_used = false;
+	pthread_mutex_lock(&decoding_lock);
 	for (struct decoder **place = &decoders, *d; (d = *place) != NULL;) {
 		if (d->is_used) {
 			d->is_used = false;
@@ -183,4 +199,5 @@ void codec_tick(uint64_t mono_ms)
 		ZSTD_freeDCtx(decoding);
 		decoding = NULL;
 	}
+	pthread_mutex_unlock(&decoding_lock);
 }

@@ -67,7 +67,7 @@ struct revision {
 	struct compress_pass *pass; /* NULL: the key is read often, so its values become plain */
 	unsigned db;
 	struct key key;
-	bool is_hot;
+	bool is_hot, is_of_fields;
 };
 
 bool compress_is_hot(const struct compress_pass *p, const struct entry *e);
@@ -80,7 +80,7 @@ bool compress_revise(struct revision *r, struct stored_value *v);
 
 /* Counts a value. Returns true if it is one of those to take. */
 bool sample_is_due(struct compress_sample *s);
-void sample_add(struct compress_sample *s, const struct key *k, const uint8_t *plain, uint64_t len);
+void sample_add(const struct revision *r, const uint8_t *plain, uint64_t len);
 
 /* ---- types/string/store/compress_string.c ---- */
 

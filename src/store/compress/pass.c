@@ -25,6 +25,7 @@ static uint64_t revise(struct revision *r, uint64_t cursor)
 	r->is_hot = r->pass != NULL && compress_is_hot(r->pass, e);
 	tx_begin(sh);
 	const struct compress_ops *ops = value_compress_ops(e);
+	r->is_of_fields = ops != NULL;
 	cursor = ops != NULL ? ops->revise(r, entry_value(e), cursor) : 0;
 	if (entry_is_long_string(e))
 		string_revise(r, e);

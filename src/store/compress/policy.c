@@ -165,7 +165,7 @@ static void take_sample(struct revision *r, struct stored_value v)
 		return;
 	const struct stored_value plain = v.is_compressed ? expand(v) : v;
 	if (is_promising(r->sh, plain))
-		sample_add(&r->pass->sample, &r->key, plain.bytes, plain.len);
+		sample_add(r, plain.bytes, plain.len);
 }
 
 bool compress_considers(struct revision *r, struct stored_value v)

@@ -28,11 +28,14 @@ static void halve(struct compress_sample *s)
 	s->halvings++;
 }
 
-void sample_add(struct compress_sample *s, const struct key *k, const uint8_t *plain, uint64_t len)
+void sample_add(const struct revision *r, const uint8_t *plain, uint64_t len)
 {
+	struct compress_sample *s = &r->pass->sample;
+	const struct key *k = &r->key;
 	if (k->len > TRAINER_KEY_MAX)
 		return;
-	const struct trainer_record record = { (uint16_t)k->len,
+	const struct trainer_record record = { r->is_of_fields ? TRAINER_FIELD : TRAINER_STRING,
+					       (uint16_t)k->len,
 					       (uint16_t)MIN(len, TRAINER_VALUE_MAX) };
 	while (s->records.len + sizeof(record) + record.key_len + record.value_len > s->bytes_max)
 		halve(s);

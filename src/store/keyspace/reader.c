@@ -98,7 +98,7 @@ _Static_assert(offsetof(struct entry, rest) == 2 * sizeof(uint64_t), "stamp and 
 
 bool reader_expand(const struct arena_view *view, struct read_text *text)
 {
-	static struct expansion room;
+	static _Thread_local struct expansion room;
 	const struct keyspace_root *root = reader_root(view);
 	if (root == NULL || text->len <= COMPRESSED_HEAD_BYTES)
 		return false;

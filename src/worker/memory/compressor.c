@@ -25,6 +25,7 @@ enum {
 	SCAN_PERIODS = 32,        /* and looking at keys at most 1/n, over many passes */
 	PASS_SHARE = 128,         /* of the data: less plain bytes are not worth a pass */
 	LAST_RESORT_SHARE = 1024, /* the same if writes would be refused */
+	LOAD_SHARE = 32,          /* and during recovery */
 	DEFRAG_SHARE = 16,        /* of the data: a pass that saves more is followed by a defrag */
 	/* The bytes of so many values of compression-min-size are worth a dictionary: 1 MiB. */
 	TRAINING_VALUES = 16384,
@@ -67,18 +68,20 @@ static uint64_t training_bytes(const struct worker *w)
 	return MIN(MAX(bytes, TRAINING_BYTES_MIN), SAMPLE_BYTES_MAX);
 }
 
-/* Values that await lazy freeing are out of a pass's reach. */
+/* Values that await lazy freeing are out of a pass's reach. A checkpoint that is being loaded keeps
+ * bringing values with its own dictionaries, so those wait until the end. */
 static bool has_outdated_values(const struct worker *w)
 {
 	const struct dictionary *d = current(w);
-	return dictionaries_of(&w->shard)->count > (d != NULL) &&
+	return w->was_started && dictionaries_of(&w->shard)->count > (d != NULL) &&
 	       lazyfree_pending(&w->shard) == 0 &&
 	       dictionaries_sum(&w->shard).values > (d != NULL ? d->use.values : 0);
 }
 
 static bool is_too_old(const struct worker *w, const struct dictionary *d)
 {
-	return d->len > 0 && w->shard.now_ms > d->origin.trained_ms + DICTIONARY_AGE_MS;
+	return w->was_started && d->len > 0 &&
+	       w->shard.now_ms > d->origin.trained_ms + DICTIONARY_AGE_MS;
 }
 
 /* The data may have changed once as much has been written as the dictionary serves. */
@@ -106,6 +109,14 @@ static bool has_plain_share(const struct worker *w, uint64_t share)
 		   training_bytes(w) / (current(w) != NULL ? PASSES_PER_TRAINING : 1));
 }
 
+/* Returns true if the next pass should not wait for values to become idle. */
+static bool is_hurried(const struct worker *w)
+{
+	if (current(w) == NULL)
+		return prepares_for_shortage(w) && !w->compressor.found_too_little;
+	return is_on(w) && compress_is_short(&w->shard) && needs_training(w);
+}
+
 static bool has_work(const struct worker *w)
 {
 	if (!is_on(w))
@@ -115,17 +126,13 @@ static bool has_work(const struct worker *w)
 	       (current(w) != NULL && needs_training(w));
 }
 
-/* A cache does not wait for a better dictionary, and keeps its hot values plain. */
+/* Only plain values count. A better dictionary may save nothing, so no request waits for one. A
+ * cache keeps its hot values plain. */
 bool compressor_can_make_room(const struct worker *w)
 {
-	if (!is_on(w) || !compress_is_short(&w->shard))
-		return false;
-	const uint64_t hot = compress_hot_allowance(&w->shard);
-	if (hot != 0)
-		return w->page->stats.compress_pending_bytes >= 2 * hot &&
-		       has_plain_share(w, LAST_RESORT_SHARE);
-	return w->compressor.training.state != TRAINING_NONE || needs_training(w) ||
-	       has_plain_share(w, LAST_RESORT_SHARE) || has_outdated_values(w);
+	return is_on(w) && compress_is_short(&w->shard) &&
+	       has_plain_share(w, w->was_started ? LAST_RESORT_SHARE : LOAD_SHARE) &&
+	       w->page->stats.compress_pending_bytes >= 2 * compress_hot_allowance(&w->shard);
 }
 
 /* ---- passes ---- */
@@ -156,7 +163,6 @@ static void begin_pass(struct worker *w)
 	struct compressor *c = &w->compressor;
 	compress_pass_init(&c->pass, &w->shard, sample_bytes(w));
 	c->is_passing = true;
-	c->has_prepared = prepares_for_shortage(w);
 	c->pending_bytes = w->page->stats.compress_pending_bytes;
 	c->data_bytes = memory_data_bytes(&w->shard);
 	c->retirements = dictionaries_of(&w->shard)->retirements;
@@ -214,14 +220,17 @@ static void end_pass(struct worker *w)
 	const bool trains = is_on(w) && c->pass.sample.bytes_max != 0 &&
 			    (current(w) != NULL || c->pass.idle_bytes >= training_bytes(w) ||
 			     has_outdated_values(w) || (prepares_for_shortage(w) && is_ample));
-	c->not_before_ms = clock_mono_ms() + MAX(pause_ms, w->shard.compression.idle_s * 1000ull);
+	c->rested_ms = clock_mono_ms() + pause_ms;
+	c->not_before_ms = clock_mono_ms() + w->shard.compression.idle_s * 1000ull;
+	c->found_too_little = prepares_for_shortage(w) && !trains;
 	/* Without a dictionary the pass has left the idle values as they were. */
 	if (is_on(w) && (current(w) != NULL || !trains))
 		st->compress_pending_bytes += c->pass.hot_bytes - c->pending_bytes;
 	if (c->data_bytes > data + data / DEFRAG_SHARE)
 		defragger_hurry(w);
-	if (trains && trained_in_use(w) < DICTIONARIES_MAX) {
+	if (trains)
 		st->compress_written_bytes = 0;
+	if (trains && trained_in_use(w) < DICTIONARIES_MAX) {
 		training_begin(&c->training, w->generation, current(w), &c->pass.sample.records);
 		compress_pass_fini(&c->pass);
 		c->is_passing = false;
@@ -362,12 +371,11 @@ void compressor_tick(struct worker *w)
 	w->shard.compression.is_loading_short = false;
 	follow_retirement(w);
 	if (!is_busy(c)) {
-		const bool is_first = current(w) == NULL && prepares_for_shortage(w);
 		free_unused(w);
 		if (!has_work(w))
 			c->not_before_ms = MAX(c->not_before_ms,
 					       now_ms + w->shard.compression.idle_s * 1000ull);
-		else if (now_ms >= c->not_before_ms || (is_first && !c->has_prepared))
+		else if (now_ms >= c->rested_ms && (now_ms >= c->not_before_ms || is_hurried(w)))
 			begin_pass(w);
 	}
 	if (compressor_can_make_room(w) && !is_busy(c))
@@ -410,20 +418,21 @@ void compressor_make_room(struct worker *w)
 		return;
 	}
 	nanosleep(&(struct timespec){ .tv_nsec = TRAINER_POLL_NS }, NULL);
-	if (c->training.state == TRAINING_ASKED)
-		(void)w->hooks.glance_at_control(w);
+	training_take_link(&c->training);
 	follow_training(w);
 }
 
-/* Half of node-memory leaves room for the other processes, and for the gaps of freed values. */
+/* Half of node-memory leaves room for the other processes, and for the gaps of freed values. With
+ * compression off and no sign that it was on, it is the last resort against a start that fails. */
 static bool is_load_near_limit(const struct worker *w)
 {
+	const bool is_wanted = w->settings.compression || dictionaries_of(&w->shard)->count > 0;
 	const uint64_t maxmemory = w->settings.maxmemory, node_memory = w->clock->memory.limit;
 	uint64_t data = memory_data_bytes(&w->shard);
 	for (unsigned s = 0; s < w->shards; s++)
 		data += s == w->index ? 0 : w->peers[s].page->usage.data_bytes;
-	return (maxmemory != 0 && data > maxmemory / 4 * 3) ||
-	       (node_memory != 0 && data > node_memory / 2);
+	return (maxmemory != 0 && data > maxmemory / 8 * (is_wanted ? 6 : 9)) ||
+	       (node_memory != 0 && data > node_memory / 8 * (is_wanted ? 4 : 7));
 }
 
 void compressor_follow_load(struct worker *w)
@@ -437,7 +446,8 @@ void compressor_follow_load(struct worker *w)
 		shard_usage_set(&w->page->usage.data_bytes, data);
 	w->shard.compression.is_loading_short |= is_load_near_limit(w);
 	while (w->shard.compression.is_loading_short && !w->is_stopping &&
-	       (compressor_can_make_room(w) || is_busy(c))) {
+	       (compressor_can_make_room(w) || is_busy(c) ||
+		(current(w) != NULL && needs_training(w)))) {
 		compressor_make_room(w);
 		w->hooks.read_control_while_loading(w);
 	}

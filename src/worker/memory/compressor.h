@@ -15,9 +15,11 @@ struct compressor {
 	struct compress_pass pass;
 	struct training training;
 	bool is_passing;
-	bool has_prepared;      /* the last pass began when more than half of the memory was used */
-	unsigned futile;        /* trainings in a row that have found no better dictionary */
-	uint64_t not_before_ms; /* monotonic: the next pass, unless memory is short */
+	bool found_too_little; /* for a dictionary, in the last pass of a shard that is filling up */
+	unsigned futile;       /* trainings in a row that have found no better dictionary */
+	/* Monotonic times before which no pass begins, unless it has to make room: when new values
+	 * will be idle, and when the cost of the last walk has been spread. */
+	uint64_t not_before_ms, rested_ms;
 	uint64_t next_slice_ns;
 	struct ev_timer wakeup;
 	/* When the pass began: */

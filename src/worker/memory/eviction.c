@@ -246,6 +246,16 @@ static bool await_compression(struct worker *w)
 	return false;
 }
 
+void eviction_announce_shortage(struct worker *w)
+{
+	const bool is_short = w->settings.compression && compress_is_short(&w->shard);
+	for (unsigned s = 0; is_short && !w->eviction.was_short && s < w->shards; s++) {
+		if (s != w->index)
+			wake(w, s);
+	}
+	w->eviction.was_short = is_short;
+}
+
 void eviction_publish_rank(struct worker *w)
 {
 	shard_usage_set(&w->page->usage.evict_rank, evict_rank(&w->shard));

@@ -20,9 +20,12 @@ struct eviction {
 	uint64_t delegated_at_bytes; /* this shard's data when it last left eviction to another */
 	uint64_t paced_at_bytes;     /* this shard's data at the last eviction_await_pages() */
 	uint64_t borrow_limit;       /* of its data until others release pages; set by budget.c */
+	bool was_short;              /* at the last eviction_announce_shortage() */
 	bool is_delegated;           /* the last run has left eviction to another shard */
 };
 
+/* When memory becomes short, wakes the other shards, so that they compress before it runs out. */
+void eviction_announce_shortage(struct worker *w);
 /* Samples this shard's keys and publishes the rank of the coldest. */
 void eviction_publish_rank(struct worker *w);
 /* Evicts for at most `budget_us`, or wakes the shard that should. Sets worker.evict_is_behind if

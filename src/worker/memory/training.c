@@ -34,6 +34,15 @@ void training_link(struct training *t, int fd)
 	}
 }
 
+void training_take_link(struct training *t)
+{
+	static struct control_message msg;
+	const unsigned type = t->state == TRAINING_ASKED ? control_peek(PROCFD_CONTROL) : 0;
+	if ((type == CONTROL_TRAINER || type == CONTROL_TRAIN) &&
+	    control_recv(PROCFD_CONTROL, &msg) == 1)
+		training_link(t, msg.fd);
+}
+
 /* These two return what write() and read() do. */
 static ssize_t send_more(struct training *t)
 {

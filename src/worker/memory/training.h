@@ -27,6 +27,8 @@ void training_begin(struct training *t, uint32_t generation, const struct dictio
 		    struct buf *records);
 /* Takes over the supervisor's answer: the trainer's socket, or -1. */
 void training_link(struct training *t, int fd);
+/* Takes that answer if it is the next control message, for a caller that cannot handle others. */
+void training_take_link(struct training *t);
 /* Sends and receives what it can. */
 void training_go_on(struct training *t);
 const void *training_dictionary(const struct training *t);
