@@ -15,7 +15,7 @@ struct compressor {
 	struct compress_pass pass;
 	struct training training;
 	bool is_passing;
-	bool found_too_little; /* for a dictionary, in the last pass of a shard that is filling up */
+	bool found_too_little; /* for a dictionary, in the last pass that was filling up */
 	unsigned futile;       /* trainings in a row that have found no better dictionary */
 	/* Monotonic times before which no pass begins, unless it has to make room: when new values
 	 * will be idle, and when the cost of the last walk has been spread. */
