@@ -303,6 +303,33 @@ def test_a_sleeping_shard_compresses_for_one_that_fills_the_node(make_cluster):
     assert client.dbsize() == 6000
 
 
+def test_a_worse_dictionary_does_not_overfill_the_node(make_cluster):
+    node = make_cluster(shards=1, maxmemory="10mb", **SOON)
+    client = node.client()
+    store(client, range(8 * COUNT))
+    await_compressed(client, 8 * COUNT)
+    client.execute_command("ACL", "SETUSER", "tenant", "on", "nopass", "~mine:*", "+@all")
+    await_compressed(client, 8 * COUNT, 2)
+    time.sleep(5)
+    cpu = figure(client, "compression_cpu_usec")
+    time.sleep(5)
+    assert figure(client, "compression_cpu_usec") == cpu and client.set("more", 1) and has_all(node, range(8 * COUNT))
+    client.config_set("maxmemory", 0)
+    await_compressed(client, 8 * COUNT)
+    assert figure(client, "used_memory_dataset") > 10 * MIB
+
+
+def test_a_little_data_of_another_kind_gets_a_dictionary(make_cluster):
+    node = make_cluster(shards=1, **SOON)
+    client = node.client()
+    store(client, range(10 * COUNT))
+    await_compressed(client, 10 * COUNT)
+    before = ratio(client)
+    store(client, range(2 * COUNT), kind=1, prefix="other")
+    await_compressed(client, 12 * COUNT)
+    await_event("they shrink like the others", lambda: ratio(client) < 1.15 * before)
+
+
 def test_a_full_node_refuses_writes_in_the_end(make_cluster):
     client = make_cluster(compression="yes", maxmemory="6mb").client()
     with pytest.raises(redis.ResponseError, match="maxmemory"):
@@ -392,6 +419,16 @@ def test_a_reshard_keeps_the_values_compressed(make_cluster):
     node.start_again()
     await_compressed(node.client(), 2 * COUNT, 2)
     assert has_all(node, range(2 * COUNT))
+
+
+@pytest.mark.real_time("kernel")
+def test_an_import_waits_for_the_first_dictionary(make_cluster, tmp_path):
+    source = make_cluster(compression="no")
+    store(source.client(), range(2 * LARGE_COUNT), LARGE)
+    source.ctl("export", str(tmp_path / "dump.rdb"))
+    node = make_cluster(compression="yes", node_memory="100mb")
+    node.ctl("import", str(tmp_path / "dump.rdb"))
+    assert has_all(node, range(2 * LARGE_COUNT), LARGE)
 
 
 def test_an_export_has_plain_values(make_cluster, tmp_path):

@@ -10,8 +10,7 @@
 
 #include "bulkhead/store/shard.h"
 
-/* These return true if less than half, or less than an eighth, of maxmemory or node-memory is left.
- */
+/* These return true if less than half of maxmemory or node-memory is left, or only a little. */
 bool compress_is_filling(const struct shard *sh);
 bool compress_is_short(const struct shard *sh);
 /* Returns true if a value may be made plain, as far as memory is concerned. */
@@ -39,6 +38,10 @@ struct compress_pass {
 	uint64_t value_cursor; /* in the last of them */
 	bool is_at_table_end;
 	bool is_urgent; /* memory has been short during the pass */
+	/* Values of other dictionaries move to the current one, which can make them larger. Without
+	 * room to expand, they may grow only by `credit_bytes` in all, and the others are kept. */
+	bool moves_values, has_kept_values;
+	uint64_t credit_bytes;
 };
 
 void compress_pass_init(struct compress_pass *p, struct shard *sh, uint64_t sample_bytes);

@@ -8,10 +8,15 @@
 #include "keyspace/mutate-local.h"
 
 enum {
-	SHORT_SHARE = 8,     /* with less than 1/n of a limit left, writes compress */
-	EXPANDING_SHARE = 4, /* with more than 1/n left, values may become plain */
-	HOT_SHARE = 64,      /* of a full cache stays plain */
-	GAIN_SHARE = 8,      /* a value stays plain unless it shrinks by 1/n */
+	/* With less than 1/n of a limit left, writes compress. node-memory needs the wider margin,
+	 * because the buffers of fast writers grow between its measurements. */
+	SHORT_SHARE = 8,
+	SHORT_NODE_SHARE = 4,
+	/* With more than 1/n left, values may become plain. */
+	EXPANDING_SHARE = 4,
+	EXPANDING_NODE_SHARE = 3,
+	HOT_SHARE = 64, /* of a full cache stays plain */
+	GAIN_SHARE = 8, /* a value stays plain unless it shrinks by 1/n */
 	/* One read in so many makes a value plain. They have then cost more than compressing it
 	 * again will, and reading everything once expands little. */
 	READS_PER_EXPANSION = 16,
@@ -19,27 +24,28 @@ enum {
 
 /* ---- memory ---- */
 
-/* Returns true if more than 1/share of both limits is left. */
-static bool has_left(const struct shard *sh, unsigned share)
+/* Returns true if more than 1/share of maxmemory and 1/node_share of node-memory is left. */
+static bool has_left(const struct shard *sh, unsigned share, unsigned node_share)
 {
 	const uint64_t data = memory_data_bytes(sh);
 	return (sh->maxmemory == 0 || data + sh->node_maxmemory / share < sh->maxmemory) &&
-	       (sh->node_limit == 0 || data + sh->account.node_bytes / share < sh->node_limit);
+	       (sh->node_limit == 0 || data + sh->account.node_bytes / node_share < sh->node_limit);
 }
 
 bool compress_is_filling(const struct shard *sh)
 {
-	return !has_left(sh, 2);
+	return !has_left(sh, 2, 2);
 }
 
 bool compress_is_short(const struct shard *sh)
 {
-	return sh->compression.is_loading_short || !has_left(sh, SHORT_SHARE);
+	return sh->compression.is_loading_short || !has_left(sh, SHORT_SHARE, SHORT_NODE_SHARE);
 }
 
 bool compress_has_room_to_expand(const struct shard *sh)
 {
-	return !sh->compression.is_loading_short && has_left(sh, EXPANDING_SHARE);
+	return !sh->compression.is_loading_short &&
+	       has_left(sh, EXPANDING_SHARE, EXPANDING_NODE_SHARE);
 }
 
 /* Only a cache has one: it makes the room by evicting, where others would refuse writes. */
@@ -177,7 +183,7 @@ bool compress_considers(struct revision *r, struct stored_value v)
 		return false;
 	take_sample(r, v);
 	if (v.is_compressed)
-		return t->current != NULL && v.bytes[0] != t->current_slot;
+		return r->pass->moves_values && t->current != NULL && v.bytes[0] != t->current_slot;
 	if (r->is_hot) {
 		r->pass->hot_bytes += v.len;
 		return false;
@@ -186,6 +192,19 @@ bool compress_considers(struct revision *r, struct stored_value v)
 		return false;
 	r->pass->idle_bytes += v.len;
 	return t->current != NULL;
+}
+
+static bool move_to_current(struct compress_pass *p, struct stored_value *v)
+{
+	const struct stored_value moved = compress(p->sh, expand(*v));
+	if (moved.len <= v->len + p->credit_bytes) {
+		p->credit_bytes = p->credit_bytes + v->len - moved.len;
+	} else if (!compress_has_room_to_expand(p->sh)) {
+		p->has_kept_values = true;
+		return false;
+	}
+	*v = moved;
+	return true;
 }
 
 /* The key may have been written since it was considered. */
@@ -203,8 +222,8 @@ bool compress_revise(struct revision *r, struct stored_value *v)
 	if (dictionaries_of(sh)->current == NULL)
 		return false;
 	if (v->is_compressed)
-		*v = compress(sh, expand(*v));
-	else if (has_suitable_length(sh, v->len) && compress_covers_db(r->db))
+		return move_to_current(r->pass, v);
+	if (has_suitable_length(sh, v->len) && compress_covers_db(r->db))
 		*v = compress_if_smaller(sh, *v);
 	return v->is_compressed;
 }

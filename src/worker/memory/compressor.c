@@ -3,7 +3,7 @@
  * Writes count the bytes that they store plain. Once those are worth a walk over the keyspace, and
  * have had time to become idle, a pass runs in short slices. If the shard needs a dictionary, the
  * pass also takes a sample, a trainer makes one of it, and a second pass moves all values to it.
- * So a shard normally has one dictionary, and for a while two.
+ * So a shard normally has one dictionary, and for a while two. A full shard may have to keep more.
  */
 #include "memory/compressor.h"
 
@@ -35,7 +35,10 @@ enum {
 	SAMPLE_BYTES_MIN = 64 << 10,
 	SAMPLE_BYTES_MAX = 3 << 19,
 	BETTER_SHARE = 20, /* a new dictionary must save 1/n more to be worth compressing again */
-	FUTILE_MAX = 6,    /* each futile training doubles the writes before the next */
+	DRIFT_SHARE = 8,   /* values that take 1/n more than after the training call for another */
+	/* Of the data: growth that a full shard accepts to get rid of an old dictionary. */
+	CREDIT_SHARE = 32,
+	FUTILE_MAX = 6,       /* each futile training doubles the writes before the next */
 	DICTIONARIES_MAX = 3, /* trained ones; more wait until a pass has freed one */
 	/* Deleted values leave a dictionary at the latest when it is replaced for its age. */
 	DICTIONARY_AGE_MS = 24 * 60 * 60 * 1000,
@@ -68,13 +71,19 @@ static uint64_t training_bytes(const struct worker *w)
 	return MIN(MAX(bytes, TRAINING_BYTES_MIN), SAMPLE_BYTES_MAX);
 }
 
+static bool may_move_values(const struct worker *w)
+{
+	return current(w) == NULL || current(w)->id != w->compressor.crowded_id ||
+	       compress_has_room_to_expand(&w->shard);
+}
+
 /* Values that await lazy freeing are out of a pass's reach. A checkpoint that is being loaded keeps
  * bringing values with its own dictionaries, so those wait until the end. */
 static bool has_outdated_values(const struct worker *w)
 {
 	const struct dictionary *d = current(w);
 	return w->was_started && dictionaries_of(&w->shard)->count > (d != NULL) &&
-	       lazyfree_pending(&w->shard) == 0 &&
+	       lazyfree_pending(&w->shard) == 0 && may_move_values(w) &&
 	       dictionaries_sum(&w->shard).values > (d != NULL ? d->use.values : 0);
 }
 
@@ -84,7 +93,21 @@ static bool is_too_old(const struct worker *w, const struct dictionary *d)
 	       w->shard.now_ms > d->origin.trained_ms + DICTIONARY_AGE_MS;
 }
 
-/* The data may have changed once as much has been written as the dictionary serves. */
+static double ratio_of(const struct dictionary *d)
+{
+	return d != NULL && d->use.values > 0
+		       ? (double)d->use.stored_bytes / (double)d->use.plain_bytes
+		       : 0;
+}
+
+static bool has_drifted(const struct worker *w)
+{
+	const double before = w->compressor.trained_ratio;
+	return before > 0 && ratio_of(current(w)) > before + before / DRIFT_SHARE &&
+	       w->page->stats.compress_written_bytes >= training_bytes(w);
+}
+
+/* The data may also have changed once as much has been written as the dictionary serves. */
 static bool needs_training(const struct worker *w)
 {
 	const struct shard_stats *st = &w->page->stats;
@@ -92,7 +115,8 @@ static bool needs_training(const struct worker *w)
 	if (d == NULL)
 		return st->compress_pending_bytes >= training_bytes(w) || has_outdated_values(w);
 	const uint64_t served = MAX(d->use.plain_bytes / 2, training_bytes(w));
-	return is_too_old(w, d) || st->compress_written_bytes >> w->compressor.futile >= served;
+	return is_too_old(w, d) || has_drifted(w) ||
+	       st->compress_written_bytes >> w->compressor.futile >= served;
 }
 
 /* Training takes a moment, in which fast writers could fill what is left. So a shard that is
@@ -126,12 +150,15 @@ static bool has_work(const struct worker *w)
 	       (current(w) != NULL && needs_training(w));
 }
 
-/* Only plain values count. A better dictionary may save nothing, so no request waits for one. A
- * cache keeps its hot values plain. */
+/* A better dictionary may save nothing, so only an import waits for one: its data has fitted
+ * elsewhere. A cache keeps its hot values plain. */
 bool compressor_can_make_room(const struct worker *w)
 {
-	return is_on(w) && compress_is_short(&w->shard) &&
-	       has_plain_share(w, w->was_started ? LAST_RESORT_SHARE : LOAD_SHARE) &&
+	if (!is_on(w) || !compress_is_short(&w->shard))
+		return false;
+	if (w->shard.takes_stored_data && (is_busy(&w->compressor) || has_drifted(w)))
+		return true;
+	return has_plain_share(w, w->was_started ? LAST_RESORT_SHARE : LOAD_SHARE) &&
 	       w->page->stats.compress_pending_bytes >= 2 * compress_hot_allowance(&w->shard);
 }
 
@@ -162,7 +189,11 @@ static void begin_pass(struct worker *w)
 {
 	struct compressor *c = &w->compressor;
 	compress_pass_init(&c->pass, &w->shard, sample_bytes(w));
+	c->pass.moves_values = may_move_values(w);
+	if (w->shard.compression.is_cache || !memory_is_over(&w->shard))
+		c->pass.credit_bytes = memory_data_bytes(&w->shard) / CREDIT_SHARE;
 	c->is_passing = true;
+	c->begun_ms = clock_mono_ms();
 	c->pending_bytes = w->page->stats.compress_pending_bytes;
 	c->data_bytes = memory_data_bytes(&w->shard);
 	c->retirements = dictionaries_of(&w->shard)->retirements;
@@ -179,6 +210,8 @@ static void stop(struct worker *w)
 	compress_pass_fini(&c->pass);
 	training_end(&c->training);
 	c->is_passing = false;
+	if (c->trained_ratio == 0)
+		c->trained_ratio = ratio_of(current(w));
 	ev_timer_stop(w->loop, &c->wakeup);
 }
 
@@ -222,14 +255,18 @@ static void end_pass(struct worker *w)
 			     has_outdated_values(w) || (prepares_for_shortage(w) && is_ample));
 	c->rested_ms = clock_mono_ms() + pause_ms;
 	c->not_before_ms = clock_mono_ms() + w->shard.compression.idle_s * 1000ull;
+	if (c->pass.has_kept_values && current(w) != NULL)
+		c->crowded_id = current(w)->id;
 	c->found_too_little = prepares_for_shortage(w) && !trains;
 	/* Without a dictionary the pass has left the idle values as they were. */
 	if (is_on(w) && (current(w) != NULL || !trains))
 		st->compress_pending_bytes += c->pass.hot_bytes - c->pending_bytes;
 	if (c->data_bytes > data + data / DEFRAG_SHARE)
 		defragger_hurry(w);
-	if (trains)
+	if (trains) {
 		st->compress_written_bytes = 0;
+		c->trained_ratio = 0;
+	}
 	if (trains && trained_in_use(w) < DICTIONARIES_MAX) {
 		training_begin(&c->training, w->generation, current(w), &c->pass.sample.records);
 		compress_pass_fini(&c->pass);
@@ -420,6 +457,28 @@ void compressor_make_room(struct worker *w)
 	nanosleep(&(struct timespec){ .tv_nsec = TRAINER_POLL_NS }, NULL);
 	training_take_link(&c->training);
 	follow_training(w);
+}
+
+/* Returns true if the data has grown much while the first dictionary is being made. */
+static bool outruns_training(const struct worker *w)
+{
+	enum { GROWTH_SHARE = 16 };
+	const struct compressor *c = &w->compressor;
+	const struct compress_sample *s = &c->pass.sample;
+	return is_busy(c) && current(w) == NULL && is_on(w) && compress_is_short(&w->shard) &&
+	       (!c->is_passing || s->records.len > s->bytes_max / 4) &&
+	       memory_data_bytes(&w->shard) > c->data_bytes + c->data_bytes / GROWTH_SHARE;
+}
+
+void compressor_await_dictionary(struct worker *w)
+{
+	enum { REQUEST_MS = 100, TRAINING_MS = 3000 }; /* the trainer may hang */
+	if (!outruns_training(w))
+		return;
+	const uint64_t end_ms =
+		MIN(clock_mono_ms() + REQUEST_MS, w->compressor.begun_ms + TRAINING_MS);
+	while (outruns_training(w) && clock_mono_ms() < end_ms)
+		compressor_make_room(w);
 }
 
 /* Half of node-memory leaves room for the other processes, and for the gaps of freed values. With

@@ -84,6 +84,7 @@ enum evict_result upkeep_make_room(struct worker *w)
 	if (w->is_paused)
 		return EVICT_OK;
 	eviction_announce_shortage(w);
+	compressor_await_dictionary(w);
 	w->evict_is_behind = history_make_room(w);
 	eviction_await_pages(w);
 	if (is_all_fenced(w)) { /* its primary evicts, and refuses what does not fit */
