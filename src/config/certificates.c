@@ -4,6 +4,7 @@
  */
 #include "config-local.h"
 
+#include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
@@ -88,8 +89,7 @@ static void fill_options(const struct settings *s, struct credentials_options *o
 	COPY(options->ciphersuites, s->tls_ciphersuites);
 }
 
-/* Relative paths are in `dir`. Returns the bundle or -1. */
-static int read_files(const struct settings *s, const char *dir, char *error)
+int certificates_read(const struct settings *s, const char *dir, char *error)
 {
 	const char *paths[CREDENTIAL__COUNT] = {
 		[CREDENTIAL_CERT] = s->tls_cert_file,
@@ -199,7 +199,7 @@ void certificates_open(struct node *node, const char *dir)
 		return;
 	/* An upgrade on the disk must not change the bundle's reader. */
 	service_pin(node, SERVICE_TLS_CHECK);
-	current = read_files(&node->settings, dir, error);
+	current = certificates_read(&node->settings, dir, error);
 	code = current < 0 ? EX_CONFIG : keep_inherited() ? EX_OK : check(node, current, error);
 	/* An expired certificate must not keep the data and the other listeners down. */
 	if (code == EX_TEMPFAIL)
@@ -265,14 +265,14 @@ static int read_staged(struct disk_job *job)
 {
 	struct staging *s = (struct staging *)job;
 
-	if (cluster_secret_is_used(&s->settings)) {
+	if (s->secret < 0 && cluster_secret_is_used(&s->settings)) {
 		s->secret = cluster_secret_bundle(&s->settings, s->node->dir, s->error);
 		if (s->secret < 0)
 			return 1;
 	}
 	if (!is_used(&s->settings))
 		return 0;
-	s->bundle = read_files(&s->settings, s->node->dir, s->error);
+	s->bundle = certificates_read(&s->settings, s->node->dir, s->error);
 	return s->bundle < 0;
 }
 
@@ -299,7 +299,7 @@ static void on_read_overdue(struct disk_job *job)
 	s->done = NULL;
 }
 
-void certificates_stage(const struct node *node, const struct settings *next,
+void certificates_stage(const struct node *node, const struct settings *next, bool keeps_secret,
 			void (*done)(const char *error))
 {
 	struct staging *s = mem_calloc(1, sizeof(*s));
@@ -315,6 +315,8 @@ void certificates_stage(const struct node *node, const struct settings *next,
 	s->done = done;
 	s->settings = *next;
 	s->bundle = s->secret = -1;
+	if (keeps_secret && current_secret >= 0)
+		s->secret = fcntl(current_secret, F_DUPFD_CLOEXEC, 0);
 	disk_submit(DISK_CONFIG, &s->job);
 }
 

@@ -186,10 +186,14 @@ void overrides_save_change(const struct node *node, const struct buf *patch);
 /* Sends CONTROL_CREDENTIALS if the role uses certificates or the cluster secret. */
 void certificates_send(const struct node *node, enum role role, uint32_t index);
 
+/* Relative paths are in `dir`. Returns the unchecked bundle, or -1 and the cause in `error`. */
+int certificates_read(const struct settings *s, const char *dir, char *error);
+
 /* A reload has two steps, so that it succeeds or fails with the rest of a settings change.
  * Staging reads and validates the files of `next` in the background, and calls `done` once, with
- * NULL or the cause of the failure. Commit and discard do nothing if nothing is staged. */
-void certificates_stage(const struct node *node, const struct settings *next,
+ * NULL or the cause of the failure. With `keeps_secret`, the cluster secret is not read again.
+ * Commit and discard do nothing if nothing is staged. */
+void certificates_stage(const struct node *node, const struct settings *next, bool keeps_secret,
 			void (*done)(const char *error));
 void certificates_commit(struct node *node);
 void certificates_discard(void);
@@ -197,6 +201,11 @@ void certificates_discard(void);
 /* Each returns true if what is staged differs from what is in use. */
 bool certificates_would_change(void);
 bool certificates_secret_would_change(void);
+
+/* ---- renewal.c ---- */
+
+/* Takes the outcome of a CHANGE_RENEWAL; `error` is NULL on success. */
+void renewal_done(const char *error);
 
 /* ---- cluster_secret.c ---- */
 

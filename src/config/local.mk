@@ -13,6 +13,7 @@ src_supervisor_libsupervisor_a_SOURCES += \
 	src/config/replicated_users.c \
 	src/config/resolve.c \
 	src/config/resolve_user.c \
+	src/config/renewal.c \
 	src/config/secret_files.c \
 	src/config/settings_send.c \
 	src/config/settings_sync.c \

@@ -130,6 +130,8 @@ static void answer(const struct change *c, const char *error)
 {
 	if (c->kind == CHANGE_RELOAD)
 		answer_reload(c, error);
+	else if (c->kind == CHANGE_RENEWAL)
+		renewal_done(error);
 	else if (c->client != 0)
 		admin_change_done(c->client, error);
 	else if (c->proxy != NO_PROXY)
@@ -369,7 +371,8 @@ static void on_certificates_staged(const char *error)
 /* Like propose(), with the TLS files read again. */
 static void propose_with_certificates(void)
 {
-	certificates_stage(node, &next.settings, on_certificates_staged);
+	certificates_stage(node, &next.settings, change->kind == CHANGE_RENEWAL,
+			   on_certificates_staged);
 }
 
 static void begin_set(void)
@@ -567,6 +570,9 @@ static void start_next(void)
 	case CHANGE_MACHINE:
 		(void)settings_follow_memory(&next.settings, cgroup_memory()->bytes);
 		propose();
+		break;
+	case CHANGE_RENEWAL:
+		propose_with_certificates();
 		break;
 	case CHANGE_RELOAD:
 	case CHANGE_DRY_RUN:

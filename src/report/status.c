@@ -31,6 +31,18 @@ static void text_memory(const struct node *node, struct buf *out)
 		   node->arena_page_bytes / 1024);
 }
 
+static void text_maxmemory(const struct node *node, struct buf *out)
+{
+	const double mib = 1 << 20, limit = (double)node->settings.maxmemory;
+	uint64_t bytes = 0;
+
+	for (uint32_t i = 0; i < node->shards; i++)
+		bytes += node_shard_page(node, i)->stats.used_memory_dataset;
+	if (node->settings.maxmemory != 0)
+		buf_printf(out, "maxmemory: the data takes %.1f MiB of %.1f MiB (%.1f %%)\n",
+			   (double)bytes / mib, limit / mib, 100.0 * (double)bytes / limit);
+}
+
 static void text_compression(const struct node *node, struct buf *out)
 {
 	const double mib = 1 << 20;
@@ -112,6 +124,7 @@ void status_text(const struct node *node, struct buf *out)
 		buf_append_str(out, "shared memory was taken over from the previous instance\n");
 	buf_printf(out, "role: %s\n", sole_primary_role(node));
 	text_memory(node, out);
+	text_maxmemory(node, out);
 	text_compression(node, out);
 	text_archive(node, out);
 	text_import(node, out);

@@ -60,6 +60,7 @@ const struct task task_rows[] = {
 	{ .open = secret_files_check,
 	  .tick = secret_files_tick,
 	  .check_health = secret_files_check_health },
+	{ .tick = renewal_tick, .check_health = renewal_check_health },
 	{ .tick = settings_sync_tick, .check_health = users_wait_check_health },
 	{ .check_health = dropped_edits_check_health },
 	{ .tick = upgrade_adopt_local_users, .needs_gossip = true },

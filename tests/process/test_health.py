@@ -172,6 +172,22 @@ def test_a_long_request_is_reported_for_all_its_shards(make_cluster):
         other.close()
 
 
+def test_a_warning_precedes_maxmemory_unless_keys_can_be_evicted(make_cluster):
+    node = make_cluster(shards=2, compression="no")
+    client = node.client()
+    client.mset({f"job:{i}": "j" * 10000 for i in range(1000)})
+    client.expire("job:0", 9000)
+    used = await_event("the data is counted", lambda: (n := client.info("memory")["used_memory_dataset"]) > 10**7 and n)
+    client.config_set("maxmemory", used * 100 // 95)
+    assert "maxmemory" in await_conditions(node, "memory_low")[0]["text"]
+    assert "maxmemory: the data takes " in node.ctl("status")
+    for policy, names in ("allkeys-lru", []), ("volatile-lru", ["memory_low"]):
+        client.config_set("maxmemory-policy", policy)
+        await_conditions(node, *names)
+    client.config_set("maxmemory", 2 * used)
+    await_conditions(node)
+
+
 def test_limits_that_reject_clients(make_cluster):
     node = make_cluster(shards=1)
     client = node.client()

@@ -31,7 +31,6 @@ CASES = [
     ("", "loadmodule redistimeseries.so", "Remove it", ""),
     ("", "search-ext-load scorer.so", "use the built-in scorers", ""),
     ("", "rdma-port 7000", "use port, tls-port or unixsocket", "port 7000"),
-    ("", "tls-auto-reload-interval 60", "run bulkheadctl reload after renewing", ""),
     ("statsd-address 127.0.0.1:8125\nstatsd-tags a:b\n", "statsd-format plain", "tags need statsd-format = dogstatsd", "statsd-format dogstatsd"),
     ("", "hz 9", "set bind * -::*", "bind * -::*"),
     ("appendonly yes\n", "aof-timestamp-enabled yes", "set archive", "archive archive"),

@@ -25,6 +25,13 @@ def test_pages_that_test_the_keys_in_their_order(make_cluster):
         assert rows(call, first) == [pairs(row) for row in whole[1:]] and (first[0][0] == whole[0] or "FILTER" in line), line
 
 
+def test_a_page_size_without_the_word_count_is_ignored(make_cluster):
+    call = filled(make_cluster(2), 10)
+    cursor = call("FT.AGGREGATE h * WITHCURSOR COUNT 2")[1]
+    assert len(call("FT.CURSOR READ h", cursor, 5)[0]) == 1 + 2
+    call.refuses(f"FT.CURSOR READ h {cursor} COUNT", "COUNT")
+
+
 @pytest.mark.parametrize("count", [1, 1200])
 def test_a_full_page_is_never_the_last(make_cluster, count):
     call = filled(make_cluster(2), count)

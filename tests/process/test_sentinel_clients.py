@@ -48,6 +48,9 @@ def test_exchanges_of_clients_and_exporters(make_mesh):
                   ["subscribe", "+switch-master", "+replica-reconf-done"])
     assert replies.startswith(b"%6") and b"+OK\r\n" + resp(*address) + b"*2\r\n%14" in replies
     assert b"*2\r\n%21" in replies and replies.count(b">3\r\n") == 2 and b"\n-" not in replies
+    # rueidis turns its cache on at every server.
+    replies = raw(near, ["HELLO", 3], ["CLIENT", "TRACKING", "ON", "OPTIN"], ["CLIENT", "NO-TOUCH", "ON"], ["CLIENT", "NO-EVICT", "ON"], WHERE)
+    assert b"+OK\r\n" * 3 + resp(*address) in replies
     # StackExchange.Redis tells a Sentinel by MASTERS and redis_mode, and sends all of this in its handshake.
     replies = raw(near, ["SENTINEL", "MASTERS"], ["INFO", "replication"], ["INFO", "server"], ["PING"], ["SUBSCRIBE", "__Booksleeve_MasterChanged"])
     assert replies.startswith(b"*1\r\n*40") and b"\nredis_mode:sentinel\r" in replies and b"\n-" not in replies

@@ -224,7 +224,7 @@ def test_reload_keeps_connections_and_refuses_a_bad_file(make_node, ca, tmp_path
         for source, target in zip(ca.issue(name), live):
             shutil.copy(source, target)
     install("first")
-    node = make_node(live, config=config, proxies=2)
+    node = make_node(live, config=config, proxies=2, tls_auto_reload_interval=0)
     with connect(node, ca.context()) as established:
         assert node.ctl("reload", "--dry-run") == "no setting or user would change\n"
         install("second")
@@ -244,6 +244,24 @@ def test_reload_keeps_connections_and_refuses_a_bad_file(make_node, ca, tmp_path
     for slot in (0, 1):
         with stopped(node.pid("proxy", slot)):
             assert server_name(node, ca) == "third"
+
+
+def test_renewed_files_come_into_use_by_themselves(make_node, ca, tmp_path):
+    def conditions():
+        return {c["condition"]: c["detail"] for c in node.status()["conditions"]}
+    live, renewed = Identity(tmp_path / "live.crt", tmp_path / "live.key"), ca.issue("renewed")
+    for source, target in zip(ca.issue("first"), live):
+        shutil.copy(source, target)
+    node = make_node(live, tls_auto_reload_interval=1)
+    with connect(node, ca.context()) as established:
+        for step, cause in (lambda: shutil.copy(renewed.cert, live.cert), "does not match"), (live.key.unlink, "No such file"):
+            step()
+            await_event("the files are refused", lambda: cause in conditions().get("certificate_refused", ""), every=0.1)
+            assert server_name(node, ca) == "first"
+        shutil.copy(renewed.key, live.key)
+        await_event("the renewed certificate is served", lambda: server_name(node, ca) == "renewed", every=0.1)
+        assert "certificate_refused" not in conditions() and call(established, "PING") == "+PONG\r\n"
+    assert node.log().count("certificates reloaded") == 1
 
 
 def test_an_upgrade_reads_changed_certificates(make_node, ca, other_ca, tmp_path):

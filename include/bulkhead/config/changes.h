@@ -12,6 +12,7 @@ enum change_kind {
 	CHANGE_REWRITE,
 	CHANGE_RELOAD,
 	CHANGE_MACHINE, /* the automatic memory limits follow the cgroup */
+	CHANGE_RENEWAL, /* the TLS files have changed on disk */
 	/* These make all checks of a reload, and end with a report instead of a change. */
 	CHANGE_DRY_RUN,
 	CHANGE_SHOW,
@@ -55,6 +56,10 @@ void overrides_check_health(const struct node *node, struct health *h);
 void secret_files_check(const struct node *node);
 void secret_files_tick(const struct node *node);
 void secret_files_check_health(const struct node *node, struct health *h);
+
+/* These watch the TLS files for a renewed certificate. */
+void renewal_tick(const struct node *node);
+void renewal_check_health(const struct node *node, struct health *h);
 void dropped_edits_check_health(const struct node *node, struct health *h);
 
 #endif

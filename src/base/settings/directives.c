@@ -58,7 +58,6 @@ static const struct guarded {
 	{ "rdma-port", "0", "use port, tls-port or unixsocket" },
 	{ "search-ext-load", "", "use the built-in scorers" },
 	{ "sentinel", NULL, "give a sentinel.conf to the members of a cluster as sentinel-config" },
-	{ "tls-auto-reload-interval", "0", "run bulkheadctl reload after renewing certificates" },
 	{ "unixsocketgroup", "", "put the socket in a set-group-ID directory of that group" },
 };
 

@@ -149,7 +149,8 @@ static void name_settings(struct audit_event *e, uint32_t argc, const struct arg
 	}
 }
 
-/* Names only users, settings, indexes and databases: any other argument may be a secret. */
+/* Names only users, settings, indexes, libraries and databases: any other argument may be a
+ * secret. */
 static void name_objects(struct audit_event *e, const struct command *cmd, unsigned db,
 			 uint32_t argc, const struct arg *argv)
 {
@@ -162,9 +163,11 @@ static void name_objects(struct audit_event *e, const struct command *cmd, unsig
 		}
 	} else if (cmd->flags & CMD_NEEDS_RULES) {
 		AUDIT_ADD(e->object, argv[1].ptr, argv[1].len);
+	} else if (cmd->id == COMMAND_function_delete && argc > 2) {
+		AUDIT_ADD(e->object, argv[2].ptr, argv[2].len);
 	} else if (cmd->id == COMMAND_flushdb) {
 		snprintf(e->object, sizeof(e->object), "%u", db);
-	} else {
+	} else if (cmd->id == COMMAND_config_set || cmd->id == COMMAND_ft_config) {
 		name_settings(e, argc, argv);
 	}
 }

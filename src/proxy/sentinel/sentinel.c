@@ -103,12 +103,26 @@ static void unsubscribe(struct client *c, uint32_t argc, const struct arg *argv)
 	channels_unsubscribe(c, c->last_command->id == COMMAND_punsubscribe, argc - 1, argv + 1);
 }
 
+/* These options concern keys, which no client of this port can read. Some clients send them to
+ * every server, and give up after an error. */
+static void accept_option(struct client *c, uint32_t argc, const struct arg *argv)
+{
+	(void)argc;
+	(void)argv;
+	reply_ok(c);
+}
+
 static const proxy_command_fn handlers[COMMAND__COUNT] = {
 	[COMMAND_auth] = proxy_auth,
+	[COMMAND_client_caching] = accept_option,
+	[COMMAND_client_capa] = accept_option,
 	[COMMAND_client_getname] = proxy_client_getname,
 	[COMMAND_client_id] = proxy_client_id,
+	[COMMAND_client_no_evict] = accept_option,
+	[COMMAND_client_no_touch] = accept_option,
 	[COMMAND_client_setinfo] = proxy_client_setinfo,
 	[COMMAND_client_setname] = proxy_client_setname,
+	[COMMAND_client_tracking] = accept_option,
 	[COMMAND_hello] = answer_hello,
 	[COMMAND_info] = answer_info,
 	[COMMAND_ping] = proxy_ping,

@@ -9,6 +9,7 @@
 #include "bulkhead/base/glob.h"
 #include "bulkhead/command/arg.h"
 #include "bulkhead/resp/writer.h"
+#include "acl/audit.h"
 #include "acl/users.h"
 #include "redirect/primary.h"
 #include "redirect/redirect.h"
@@ -131,6 +132,7 @@ static void run_failover(struct client *c, const struct topology *t)
 	const bool was_asked = asked_ms != 0 && asked_term == t->routes.term[0] &&
 			       proxy.mono_ms - asked_ms < HANDOVER_MS;
 	const char *denial = users_refusal(c, &command_table[COMMAND_failover], 1, &word);
+	audit_begin(c, &command_table[COMMAND_failover], 1, &word);
 	if (denial != NULL) {
 		client_error(c, denial);
 	} else if (!has_quorum(t)) {
@@ -145,6 +147,7 @@ static void run_failover(struct client *c, const struct topology *t)
 		primary_order(ORDER_SENTINEL_FAILOVER, 0, 0);
 		reply_ok(c);
 	}
+	audit_end(c);
 }
 
 static void answer_help(struct client *c, const struct topology *t);

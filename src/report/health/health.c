@@ -116,6 +116,28 @@ static void check_shard(const struct node *node, uint32_t shard, struct health *
 			   memory_limit_name(pressure));
 }
 
+/* Under a volatile policy, a few keys with a TTL do not put the refusal off for long. */
+static void check_maxmemory(const struct node *node, struct health *h)
+{
+	enum { WARNING_PERCENT = 90 };
+	const uint64_t limit = node->settings.maxmemory;
+	uint64_t bytes = 0, keys = 0, evictable = 0;
+
+	for (uint32_t i = 0; i < node->shards; i++) {
+		const struct shardpage *page = node_shard_page(node, i);
+
+		if (page->pressure != 0)
+			return; /* that is out_of_memory */
+		bytes += page->stats.used_memory_dataset;
+		keys += shardpage_sum(page, page->keys);
+		evictable += page->usage.evictable_keys;
+	}
+	if (limit != 0 && bytes > limit / 100 * WARNING_PERCENT &&
+	    !settings_is_cache(&node->settings) && 2 * evictable < keys)
+		health_add(h, HEALTH_MEMORY_LOW, amount(100 * bytes / limit, "% of it").text,
+			   "the data nearly fills maxmemory, and writes will be refused there");
+}
+
 static void check_clients(const struct node *node, struct health *h)
 {
 	const int64_t now_s = (int64_t)(clock_real_ms() / 1000);
@@ -500,6 +522,7 @@ void health_evaluate(const struct node *node, struct health *ret)
 	for (uint32_t i = 0; i < node->shards; i++)
 		check_shard(node, i, ret);
 	tasks_check_health(node, ret);
+	check_maxmemory(node, ret);
 	check_clients(node, ret);
 	search_report_health(node, ret);
 	check_oom_kills(ret);

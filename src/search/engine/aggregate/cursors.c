@@ -330,6 +330,8 @@ static bool parse_command(struct arguments *args, struct cursor_command *command
 	if (!arguments_word(args, "FT.CURSOR", &index) || !arguments_word(args, "FT.CURSOR", &id) ||
 	    !num_parse_i64((const char *)id.ptr, id.len, &command->id))
 		return search_fail(args->error, "Bad cursor ID");
+	if (command->kind == CURSOR_READ && args->left == 1 && !word_is(*args->next, "COUNT"))
+		return true; /* older Jedis omits the word, and RediSearch ignores the number */
 	if (command->kind == CURSOR_READ && arguments_accept(args, "COUNT") &&
 	    !arguments_u32(args, "COUNT", 0, UINT32_MAX, &command->page_rows))
 		return false;
