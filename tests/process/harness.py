@@ -345,7 +345,7 @@ class Cluster:
     def _limit_environment(self):
         """A test that sets a memory limit usually fills it with repeated bytes, which must take their full size."""
         names = " ".join([*self.settings, self.config]).replace("-", "_")
-        has_limit = "node_memory" in names or "maxmemory" in names
+        has_limit = "node_memory" in names or "maxmemory" in names or self.cgroup
         return {"BULKHEAD_COMPRESSION": "no"} if has_limit and "compression" not in self.settings else {}
 
     def launch(self):

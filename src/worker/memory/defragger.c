@@ -53,7 +53,7 @@ static unsigned running_percent(const struct worker *w)
 {
 	const bool is_awaited =
 		w->is_tight && w->search_page && w->search_page->indexes_building > 0;
-	const unsigned least = w->defragger.is_hurried ? HURRIED_PERCENT : 0;
+	const unsigned least = w->defragger.is_hurried ? HURRIED_PERCENT : 1;
 	const unsigned percent = w->defragger.percent > least ? w->defragger.percent : least;
 	return is_awaited && percent < INDEXING_PERCENT ? INDEXING_PERCENT : percent;
 }
