@@ -4,6 +4,7 @@ It receives the path of a test file together with a socket, and collects that fi
 request on the socket, it forks again into a new PID namespace and begins a world there. That fork is the driver: it runs one test
 with its fixtures, and all servers share host 0 with it. So no test sees the clock, the files or the threads of an earlier one.
 Every request gets one reply, even if the driver dies."""
+import contextlib
 import ctypes
 import gc
 import json
@@ -110,6 +111,9 @@ def pytest_collection():
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_runtestloop(session):
+    # As systemd sets it. With the kernel's 10, a service's messages are lost while its manager waits for the turn.
+    with contextlib.suppress(FileNotFoundError), open("/proc/sys/net/unix/max_dgram_qlen", "w") as limit:  # of this namespace
+        limit.write("512")
     gc.freeze()  # a collection in a fork would copy every page
     with socket.socket(fileno=session.config.option.files_fd) as files:
         files.set_inheritable(False)

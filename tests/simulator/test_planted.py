@@ -44,7 +44,7 @@ BUGS = [
     Bug("messages.every", "single", "processes", "message-lost", "messages proxy-balance=spread"),
     Bug("search.changes", "single", "operations", "search index", "documents"),
     Bug("takeover.warm", "cache", "operations", "counter", "counters upgrade one_step"),
-    Bug("dictionary.in_use", "single", "operations", "crash", "pages compression-min-size=0 one_step"),
+    Bug("dictionary.in_use", "single", "operations", "crash", "pages compression compression-min-size=0 one_step"),
     # Gossip
     Bug("diverged.save", "primary", "failovers", "unsent-write", "history cut one_step"),
     Bug("primary.unsettled", "slots", "failovers", "confirmed-write", "history cut one_step"),

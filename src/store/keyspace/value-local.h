@@ -34,7 +34,7 @@ struct value_check {
 	/* Is this the start of a live block of at least so many bytes that nobody has claimed
 	 * before? arena_usable() may be asked about it then. If not, the check has failed. */
 	bool (*claim)(struct value_check *c, const void *ptr, uint64_t bytes);
-	/* The same for a use of a dictionary. Only tables need it. */
+	/* The same for a use of a dictionary. NULL if the caller does not check those. */
 	bool (*claim_compressed)(struct value_check *c, struct compressed value);
 	uint64_t copy_bytes; /* without `sh`: the size of the one private block that is checked */
 };

@@ -278,7 +278,7 @@ static bool check_field(void *item, void *arg)
 		return false;
 	a->expiring += hash_field_expire(f) != 0;
 	a->compressed += f->is_compressed;
-	return !f->is_compressed ||
+	return !f->is_compressed || a->c->claim_compressed == NULL ||
 	       a->c->claim_compressed(a->c, stored_as_compressed(hash_field_stored(f)));
 }
 
