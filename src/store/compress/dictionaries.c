@@ -146,7 +146,7 @@ void dictionaries_free_unused(struct shard *sh, bool keeps_current)
 		struct dictionary *d = t->slot[slot];
 		if (d == NULL || (d == t->current && keeps_current))
 			continue;
-		if (d->use.values > 0 && !(d != t->current && FAULT_BREAKS("dictionary.in_use")))
+		if (d->use.values > 0 && !FAULT_BREAKS("dictionary.in_use"))
 			continue;
 		if (d == t->current)
 			touch_head(sh)->current = NULL;
