@@ -314,6 +314,10 @@ def test_a_worse_dictionary_does_not_overfill_the_node(make_cluster):
     cpu = figure(client, "compression_cpu_usec")
     time.sleep(5)
     assert figure(client, "compression_cpu_usec") == cpu and client.set("more", 1) and has_all(node, range(8 * COUNT))
+    stored = figure(client, "compressed_stored_bytes")
+    node.ctl("restart", "worker", "0")
+    time.sleep(10)
+    assert figure(client, "compressed_stored_bytes") < 1.005 * stored
     client.config_set("maxmemory", 0)
     await_compressed(client, 8 * COUNT)
     assert figure(client, "used_memory_dataset") > 10 * MIB

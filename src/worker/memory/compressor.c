@@ -190,8 +190,6 @@ static void begin_pass(struct worker *w)
 	struct compressor *c = &w->compressor;
 	compress_pass_init(&c->pass, &w->shard, sample_bytes(w));
 	c->pass.moves_values = may_move_values(w);
-	if (w->shard.compression.is_cache || !memory_is_over(&w->shard))
-		c->pass.credit_bytes = memory_data_bytes(&w->shard) / CREDIT_SHARE;
 	c->is_passing = true;
 	c->begun_ms = clock_mono_ms();
 	c->pending_bytes = w->page->stats.compress_pending_bytes;
@@ -350,8 +348,12 @@ static void follow_training(struct worker *w)
 	stop(w);
 	if (lacks_one)
 		use_empty_dictionary(w);
-	if (is_adopted || lacks_one)
-		begin_pass(w);
+	if (!is_adopted && !lacks_one)
+		return;
+	begin_pass(w);
+	/* Only this pass gets the credit, or the data would grow again after each restart. */
+	if (w->shard.compression.is_cache || !memory_is_over(&w->shard))
+		c->pass.credit_bytes = memory_data_bytes(&w->shard) / CREDIT_SHARE;
 }
 
 /* A flush, or a change of the users, voids the sample as well as the dictionary. */
