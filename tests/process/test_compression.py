@@ -16,6 +16,7 @@ import resharding
 from harness import await_event
 from support.arena import overwrite, read_arena
 from support.pages import page
+from support.processes import kill_everything
 from support.wall_clock import Clock
 
 MIB = 1 << 20
@@ -321,6 +322,19 @@ def test_a_worse_dictionary_does_not_overfill_the_node(make_cluster):
     client.config_set("maxmemory", 0)
     await_compressed(client, 8 * COUNT)
     assert figure(client, "used_memory_dataset") > 10 * MIB
+
+
+def test_a_cache_keeps_its_keys_in_a_restart_after_a_change_of_users(make_cluster):
+    node = make_cluster(shards=1, maxmemory="10mb", maxmemory_policy="allkeys-lru", save="", **SOON | LOGGED)
+    client = node.client()
+    store(client, range(8 * COUNT))
+    await_compressed(client, 8 * COUNT)
+    client.execute_command("ACL", "SETUSER", "tenant", "on", "nopass", "~mine:*", "+@all")
+    time.sleep(20)
+    kill_everything(node)
+    node.start_again()
+    time.sleep(10)
+    assert has_all(node, range(8 * COUNT))
 
 
 def test_a_little_data_of_another_kind_gets_a_dictionary(make_cluster):

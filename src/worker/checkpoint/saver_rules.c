@@ -22,6 +22,8 @@ bool saver_log_is_long(const struct worker *w)
 	const struct settings *set = &w->settings;
 	const struct checkpoint_words *c = &w->page->checkpoint;
 	uint64_t since = load(&w->page->log.end) - c->cut;
+	if (since > 0 && c->cut < w->compressor.crowded_lsn)
+		return true;
 	/* Each start begins a file. */
 	if (since > 0 && load(&w->page->log.file) > c->first_file + FILES_MAX)
 		return true;

@@ -253,8 +253,10 @@ static void end_pass(struct worker *w)
 			     has_outdated_values(w) || (prepares_for_shortage(w) && is_ample));
 	c->rested_ms = clock_mono_ms() + pause_ms;
 	c->not_before_ms = clock_mono_ms() + w->shard.compression.idle_s * 1000ull;
-	if (c->pass.has_kept_values && current(w) != NULL)
+	if (c->pass.has_kept_values && current(w) != NULL) {
 		c->crowded_id = current(w)->id;
+		c->crowded_lsn = w->page->log.committed;
+	}
 	c->found_too_little = prepares_for_shortage(w) && !trains;
 	/* Without a dictionary the pass has left the idle values as they were. */
 	if (is_on(w) && (current(w) != NULL || !trains))

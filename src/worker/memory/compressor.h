@@ -22,6 +22,9 @@ struct compressor {
 	double trained_ratio;
 	/* Values of other dictionaries have had no room to move to the one with this id. */
 	uint64_t crowded_id;
+	/* The end of the WAL by then. Replaying it would compress all values with that dictionary,
+	 * and they would not fit, so a checkpoint has to replace it. */
+	uint64_t crowded_lsn;
 	/* Monotonic times before which no pass begins, unless it has to make room: when new values
 	 * will be idle, and when the cost of the last walk has been spread. */
 	uint64_t not_before_ms, rested_ms;
