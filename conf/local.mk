@@ -48,4 +48,4 @@ uninstall-local:
 	if cmp -s $(srcdir)/conf/bulkhead.conf "$(DESTDIR)$(confdir)/bulkhead.conf"; then \
 		rm -f "$(DESTDIR)$(confdir)/bulkhead.conf"; fi
 
-dist_pkgdata_DATA = conf/grafana-dashboard.json conf/prometheus-alerts.yml
+dist_pkgdata_DATA = conf/grafana-dashboard.json conf/production.conf conf/prometheus-alerts.yml

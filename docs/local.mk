@@ -5,6 +5,7 @@ EXTRA_DIST += \
 	docs/start/CHECKLIST.md \
 	docs/start/CHOOSING.md \
 	docs/start/MIGRATION.md \
+	docs/start/PRODUCTION.md \
 	docs/start/TUTORIAL.md \
 	docs/use/CLIENTS.md \
 	docs/use/COLOCATION.md \

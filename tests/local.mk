@@ -896,6 +896,8 @@ EXTRA_DIST += \
 	tests/process/test_prefix.py \
 	tests/process/test_prerequisites.py \
 	tests/process/test_procedures.py \
+	tests/process/production.py \
+	tests/process/test_production.py \
 	tests/process/test_programs.py \
 	tests/process/test_proxy_death.py \
 	tests/process/test_catch_up.py \
@@ -935,6 +937,7 @@ EXTRA_DIST += \
 	tests/process/test_upgrade.py \
 	tests/process/test_virtual_clock.py \
 	tests/process/test_wait_history.py \
+	tests/process/test_waitaof.py \
 	tests/process/test_slow_reads.py \
 	tests/process/test_wakeups.py \
 	tests/process/tx_kill.c \

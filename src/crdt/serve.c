@@ -306,7 +306,8 @@ bool replica_serve(struct replica *r, struct slice message, enum refusal pressur
 		round_stage(r, &in, pressure, out);
 		break;
 	case WORKER_COMMITTED:
-	case WORKER_CLOSE_WAL: /* for the host */
+	case WORKER_CLOSE_WAL: /* these two are for the host */
+	case WORKER_SYNC_WAL:
 		break;
 	case WORKER_CLAIM:
 		serve_claim(r, &in);

@@ -100,6 +100,7 @@ void host_report(struct gossip *g)
 			    !(g->is_stopping && host.is_stopping);
 		host.has_no_proxy &= !runs;
 		host.awaits_acks |= page->peer_waits != 0;
+		host.awaits_disks |= page->peer_disk_waits != 0;
 		mesh_want_barrier(g->mesh, MIN(page->barrier_wanted_us, g->now.mono_us));
 		if (runs && page->routes_drained != g->page->routes_version)
 			host.drained_version = 0;

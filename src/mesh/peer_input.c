@@ -141,6 +141,9 @@ static void on_placement_message(struct mesh *m, struct peer_link *l, unsigned t
 static void on_parts_message(struct mesh *m, struct peer_link *l, unsigned type, struct wire *in)
 {
 	switch (type) {
+	case PEER_SYNC:
+		ack_on_sync(m, l, in);
+		break;
 	case PEER_CUT_GET:
 		peer_cuts_on_request(m, &l->cut, in);
 		break;

@@ -374,6 +374,7 @@ struct client {
 	const struct command *last_command;
 	uint64_t total_in, total_out, total_commands;
 	bool is_unix;
+	bool is_local;    /* by its socket, which is the relay's if `peer` is a relayed client */
 	bool is_pinned;   /* a tracking redirect has its id, so it does not move */
 	bool is_sentinel; /* it has connected to sentinel-port */
 	bool is_holding;  /* the parser's complete command has not been run yet */

@@ -277,6 +277,8 @@ static bool serve_requests(struct worker *w)
 			log_hurry(w);
 			log_leave_file(w);
 		}
+		if (len > 0 && message.ptr[0] == WORKER_SYNC_WAL)
+			log_sync_for_client(w);
 		if (len > 0 && message.ptr[0] == WORKER_TERM)
 			ownership_refresh();
 		serve_look_around(w);

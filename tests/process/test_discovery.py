@@ -265,6 +265,29 @@ def test_relay_keeps_the_order_of_arrival(make, is_blocked):
     assert node.redis.llen("jobs") == 1
 
 
+def test_the_primary_knows_the_address_of_a_relayed_client(make, tmp_path):
+    def address_in(s):
+        s.sendall(resp("CLIENT", "INFO"))
+        return re.search(r" addr=(\S+)", receive(s, lambda data: b"\n\r\n" in data).decode())[1]
+    ca = Authority(tmp_path / "ca")
+    mesh = make(2, "tls_port", tls_auth_clients="no", **ca.settings())
+    primary = await_primary(mesh)
+    for node in mesh:
+        with connect(node, "primary_port") as s:
+            own = "%s:%d" % s.getsockname()
+            assert address_in(s) == own
+            primary.ctl("restart", "proxy", "0")
+            assert address_in(s) == own and primary.redis.client_kill_filter(addr=own) == 1
+        with ca.context().wrap_socket(connect(node, "primary_port"), server_hostname="127.0.0.1") as s:
+            assert address_in(s) == "%s:%d" % s.getsockname()
+    for key in 0, 1:
+        forged = b"\0relayed" + key.to_bytes(8, "big") + socket.inet_pton(socket.AF_INET6, "::ffff:10.1.2.3") + bytes(8)
+        for port in primary.port, primary.settings["primary_port"]:
+            with socket.create_connection(("127.0.0.1", port), 60) as s:
+                s.sendall(forged + resp("CLIENT", "INFO"))
+                assert b"10.1.2.3" not in s.recv(4096)
+
+
 def test_a_stalled_relay_is_reported_and_replaced(make):
     (node,) = make(1)
     os.kill(monitoring.monitor_pid(node, "relay"), signal.SIGSTOP)
@@ -308,7 +331,9 @@ def test_relay_resets_its_connection_to_a_silent_primary(make):
     with connect(next(node for node in mesh if node is not primary), "primary_port") as s:
         s.sendall(resp("CLIENT", "SETNAME", "relayed"))
         assert receive_line(s) == b"+OK\r\n"
-        (address,) = (client["addr"] for client in primary.redis.client_list() if client["name"] == "relayed")
+        (fd,) = (client["fd"] for client in primary.redis.client_list() if client["name"] == "relayed")
+        sockets = subprocess.check_output([monitoring.program("ss"), "-Htnp", "src", f":{primary.port}"], text=True)
+        (address,) = (line.split()[4] for line in sockets.splitlines() if f"pid={primary.pid('proxy')},fd={fd})" in line)
 
         def primary_has_connection():
             return subprocess.check_output([monitoring.program("ss"), "-Htn", "src", f":{primary.port}", "dst", address])

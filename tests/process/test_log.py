@@ -157,7 +157,8 @@ def test_waitaof(make_cluster):
     client.config_set("appendfsync", "no")
     for n in range(20):  # not MSET: a cross-shard write is synced within a second in every mode
         client.set(f"k{n}", 7)
-    assert client.execute_command("WAITAOF", 1, 0, 50) == [0, 0]
+    assert client.execute_command("WAITAOF", 0, 0, 0) == [0, 0]
+    assert client.execute_command("WAITAOF", 1, 0, 0) == [1, 0]
 
 
 def test_everysec_needs_a_moment_only(make_cluster):

@@ -22,6 +22,7 @@ DATA = {f"key:{i}": f"value:{i}" for i in range(50)}
 CTL = "bulkheadctl --dir /var/lib/bulkhead"
 TESTED = {"CONFIGURATION.md#configure", "BACKUP.md#archive-to-a-directory"}  # by the fixtures
 TESTED.add("BACKUP.md#restore-a-cluster")  # by test_cluster_restore.py
+TESTED.add("PRODUCTION.md#make-the-certificates")  # by test_production.py
 
 
 def follows(*sections):

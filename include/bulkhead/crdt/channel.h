@@ -168,6 +168,8 @@ enum worker_message {
 	WORKER_TERM = 96,
 	/* To the worker; no fields. It syncs its WAL, and goes on in a new file. */
 	WORKER_CLOSE_WAL,
+	/* The same without the new file. */
+	WORKER_SYNC_WAL,
 
 	/* ---- to the worker, from the redo file; the only answer is WORKER_REFUSED ---- */
 	/* Partition u8, the goal's vector, a vector of other writes that may go. Drops a partition

@@ -188,6 +188,10 @@ struct proxypage {
 	_Alignas(64) _Atomic bool is_idle;
 	/* It withholds replies until shards have logged their parts: workers ring the doorbell. */
 	_Alignas(64) _Atomic bool awaits_parts;
+	/* For WAITAOF. Workers sync their WALs when `sync_requests` grows, and ring the doorbell
+	 * after a sync while `disk_waits` is not 0. `peer_disk_waits` of those need peers. */
+	_Alignas(64) _Atomic uint64_t sync_requests;
+	_Atomic uint32_t disk_waits, peer_disk_waits;
 };
 _Static_assert(sizeof(struct proxypage) <= PROXYPAGE_BYTES, "fits its segment");
 _Static_assert(offsetof(struct proxypage, intent) == 64, "own cache line");

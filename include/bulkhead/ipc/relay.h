@@ -7,8 +7,22 @@
 #ifndef BULKHEAD_IPC_RELAY_H
 #define BULKHEAD_IPC_RELAY_H
 
+#include <stdint.h>
+
 #define RELAY_PROGRAM "bulkhead-relay"
 
 enum { RELAY_PAGE_FD = 3, RELAY_HEARTBEAT_MS = 500, RELAY_STOP_MS = 5000 };
+
+/* What the relay sends to the primary ahead of a client's bytes, also ahead of TLS. The key is the
+ * primary's `relay_key` in the routes. Only members know it, so no client can give a false address.
+ * Numbers are in network byte order. */
+#define RELAY_ORIGIN_MAGIC "\0relayed"
+struct relay_origin {
+	char magic[8];
+	uint64_t key;
+	uint8_t address[16]; /* IPv6, or IPv4 mapped into it */
+	uint16_t port;
+	uint8_t zero[6];
+};
 
 #endif

@@ -178,6 +178,7 @@ struct mesh_host {
 	bool cannot_search;
 	bool has_no_readers;       /* no client would notice that a write arrives later */
 	bool awaits_acks;          /* peers then acknowledge at once, for MESH_URGENT_ACKS_MS */
+	bool awaits_disks;         /* and also sync what they acknowledge, for as long */
 	uint64_t stop_by_us;       /* when shutdown-timeout ends */
 	uint64_t failover_orders;  /* passed on in the routes */
 	uint64_t users_changed_us; /* as in the clock page */

@@ -138,7 +138,8 @@ enum peer_type {
 	 * PEER_BYE. */
 	PEER_FRAGMENT,
 	/* is_lazy u8: whether PEER_ACK may wait for the next tick. On a new link it may not.
-	 * MESH_BATCH_BYTES of zeros follow a 0. */
+	 * MESH_BATCH_BYTES follow a 0. The first is 1 if the receiver is to sync at once what it
+	 * acknowledges, and to send PEER_SYNC. The others are 0. */
 	PEER_ACK_PACE,
 	/* Between PEER_HELLO and PEER_WELCOME. enum peer_claim u8, the text of the sender's
 	 * placement rule as a byte string, and a vector of its relocations (crdt/relocate.h). */
@@ -177,7 +178,13 @@ enum peer_type {
 	/* From version 5 on: the bytes of the sender's data as a varint, when they have changed
 	 * much. */
 	PEER_DATA_SIZE,
+	/* enum peer_sync u8. Only to a node that has asked for it in PEER_ACK_PACE. */
+	PEER_SYNC,
 };
+
+/* SYNC_DONE: the sender is active, and all that it had acknowledged before its last SYNC_BEGUN is
+ * durable. */
+enum peer_sync { SYNC_BEGUN, SYNC_DONE };
 
 /* Which form a member wants the partitions to have (src/mesh/membership/forms.c). */
 enum peer_wish { PEER_WISH_NONE, PEER_WISH_PLAIN, PEER_WISH_MERGEABLE };

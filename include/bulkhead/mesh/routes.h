@@ -24,6 +24,7 @@ struct route_node {
 	struct partset receives; /* it is sent the writes to these; includes `serves` */
 	uint32_t priority;       /* replica-priority */
 	uint32_t is_hidden;      /* from Sentinel clients */
+	uint64_t relay_key;      /* ipc/relay.h; 0: it takes no struct relay_origin */
 };
 
 struct mesh_routes {

@@ -2,8 +2,8 @@
  *
  *   bulkhead-relay PORT TLS-PORT MAXCLIENTS TCP-KEEPALIVE SANDBOX
  *
- * Its sandbox lets it open TCP connections. It holds no password or key, and of a client's bytes it
- * examines only the first.
+ * Its sandbox lets it open TCP connections. It holds no password or TLS key, and of a client's
+ * bytes it examines only the first.
  */
 #include <errno.h>
 #include <ev.h>

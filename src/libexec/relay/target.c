@@ -2,12 +2,14 @@
  * protected mode and `enable-debug-command local` would trust. */
 #include "target.h"
 
+#include <endian.h>
 #include <errno.h>
 #include <netdb.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "bulkhead/base/clock.h"
+#include "bulkhead/ipc/relay.h"
 
 #include "ports.h"
 #include "resolver.h"
@@ -141,4 +143,23 @@ int target_connect(const struct origin *origin, unsigned attempt, bool may_block
 	if (fd >= 0)
 		close(fd);
 	return -1;
+}
+
+/* The loopback address of a client would not tell the primary which machine it is on. */
+bool target_introduce(int fd, const struct origin *origin)
+{
+	const union address *client = &origin->client;
+	struct relay_origin record = { .key = htobe64(primary()->relay_key),
+				       .address = { [10] = 0xff, 0xff },
+				       .port = htons((uint16_t)address_port(client)) };
+	union address source;
+	if (record.key == 0 || !address_of_socket(fd, &source) ||
+	    (origin->is_local && !address_is_loopback(&source)))
+		return true;
+	memcpy(record.magic, RELAY_ORIGIN_MAGIC, sizeof(record.magic));
+	if (client->any.sa_family == AF_INET)
+		memcpy(record.address + 12, &client->v4.sin_addr, sizeof(client->v4.sin_addr));
+	else
+		memcpy(record.address, &client->v6.sin6_addr, sizeof(record.address));
+	return send(fd, &record, sizeof(record), MSG_NOSIGNAL) == sizeof(record);
 }

@@ -7,6 +7,7 @@
 #include "address.h"
 
 struct origin {
+	union address client;
 	union address reached; /* the address of this node that the client has connected to */
 	bool is_local;         /* the client's own address is a loopback address */
 	bool is_tls;
@@ -31,5 +32,8 @@ const char *target_refusal(void);
  * `attempt` takes another address of a host name. With `may_block` it may wait for the resolver. */
 int target_connect(const struct origin *origin, unsigned attempt, bool may_block,
 		   const char **ret_cause);
+
+/* Names the client on the new connection. Returns false if that fails. */
+bool target_introduce(int fd, const struct origin *origin);
 
 #endif

@@ -267,6 +267,8 @@ static void finish_attempt(struct tunnel *t)
 	socklen_t len = sizeof(error);
 	if (getsockopt(t->server.writer.fd, SOL_SOCKET, SO_ERROR, &error, &len) != 0)
 		error = errno;
+	if (error == 0 && !target_introduce(t->server.writer.fd, &t->origin))
+		error = errno;
 	if (error != 0) {
 		retry_later(t, strerror(error));
 		return;
@@ -440,7 +442,7 @@ void tunnels_init(unsigned limit, int keepalive_s)
 
 void tunnel_open(int fd, const union address *client)
 {
-	struct origin origin = { .is_local = address_is_loopback(client) };
+	struct origin origin = { .client = *client, .is_local = address_is_loopback(client) };
 	linger_trim(2 * (tunnels.limit - tunnels.count) + REFUSED_MAX);
 	if (tunnels.count >= tunnels.limit)
 		report(fd, false, "ERR max number of clients reached");

@@ -83,6 +83,8 @@ static void add_peer(const struct mesh *m, struct mesh_routes *routes, unsigned 
 	node->serves = l->ownership.serves;
 	node->receives = l->ownership.wants;
 	node->endpoint = l->ownership.endpoint;
+	node->relay_key =
+		l->stream->protocol_max >= PEER_VERSION_5 ? l->stream->remote.instance : 0;
 	node->endpoint.sentinel_port = l->primary.stance.sentinel_port;
 	if (node->endpoint.host[0] == '\0')
 		printable_copy_host(node->endpoint.host, MESH_HOST_SIZE, l->peer->address);
@@ -199,6 +201,7 @@ static void build(const struct mesh *m, struct mesh_routes *routes)
 		.endpoint = h->endpoint,
 		.serves = h->serves,
 		.receives = h->wants,
+		.relay_key = m->self.instance,
 	};
 	set_preferences(routes->node, &m->primary.preferences);
 	for (unsigned i = 0; i < m->links; i++) {

@@ -226,6 +226,8 @@ void primary_step(struct mesh *m, bool is_tick)
 		mode_tick(m);
 	if (pr->host.awaits_acks || !is_settled(pr))
 		ack_hasten(m);
+	if (pr->host.awaits_disks)
+		ack_hasten_syncs(m);
 	if (pr->is_due || (is_tick && pr->is_on) || !is_settled(pr))
 		review(m);
 	m->acked_version += own_writes_step(&pr->own, m);

@@ -230,7 +230,9 @@ struct link_batching {
 };
 
 struct link_ack {
-	bool sends_lazily, allows_lazy; /* the last PEER_ACK_PACE: received, and sent */
+	bool sends_lazily, allows_lazy;  /* the last PEER_ACK_PACE: received, and sent */
+	bool syncs_at_once, wants_syncs; /* likewise */
+	bool has_unsynced; /* this node has acknowledged writes since it last sent SYNC_BEGUN */
 	struct partset changed;
 	uint64_t sent[BH_PARTITIONS]; /* the peer's stamp that we acknowledged */
 	/* A shard's `acked` becomes its `goal` once the peer has the awaited stamps. */
@@ -240,6 +242,7 @@ struct link_ack {
 	uint64_t awaited[BH_PARTITIONS];
 	/* `durable` becomes `syncing`, an earlier `acked`, once the peer confirms the request. */
 	uint64_t durable[BH_SHARDS_MAX], syncing[BH_SHARDS_MAX], request;
+	uint64_t begun[BH_SHARDS_MAX]; /* `acked` at the peer's last SYNC_BEGUN */
 };
 
 struct link_flow {
@@ -266,6 +269,8 @@ struct link_durable {
 	uint64_t asked, confirmed; /* requests of this node */
 	uint64_t requested;        /* the peer's, to confirm once the LSNs are durable; 0: none */
 	uint64_t lsn[BH_SHARDS_MAX];
+	bool has_begun; /* this node owes a SYNC_DONE, once `begun_lsn` are durable */
+	uint64_t begun_lsn[BH_SHARDS_MAX];
 };
 
 struct link_repair {
@@ -378,6 +383,7 @@ struct worker_channel {
 	uint64_t heard_ms;
 	uint64_t members_digest; /* of the last WORKER_MEMBERS on this stream */
 	uint64_t blind_until_ms; /* watermarks wait for later reports */
+	uint64_t hurried_lsn;    /* that the last WORKER_SYNC_WAL on this stream was for */
 	uint64_t vectors_lsn;    /* of the last WORKER_VECTORS or WORKER_CUT */
 	/* shard_repair.c: the LSN at which the copy was complete, or 0; the last cause logged. */
 	uint64_t repaired_lsn;
@@ -473,7 +479,7 @@ struct mesh {
 	uint64_t ticked_us, tick_us; /* the last tick, and the next */
 	uint64_t active_us;          /* idle.c */
 	bool owes_reports;           /* of the last tick */
-	uint64_t acks_urgent_until_us;
+	uint64_t acks_urgent_until_us, syncs_urgent_until_us;
 
 	struct address *address[MESH_SEEDS_MAX];
 	struct mesh_stream *connection[MESH_CONNECTIONS_MAX];

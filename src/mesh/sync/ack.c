@@ -7,6 +7,10 @@
  * message. So while nobody waits for them, a node lets its peers send them lazily, once per
  * tick. The pace changes only when they arrive, never what they say.
  *
+ * A write counts as durable on a peer once the peer has answered a question that followed its
+ * acknowledgement (transport/durable.c). That takes a second round trip and a periodic sync. So
+ * while clients wait in WAITAOF, the peer syncs at once, and reports that without being asked.
+ *
  * Invariant: a link's acknowledged position never passes its goal, and it waits only for partitions
  * that the peer wants.
  */
@@ -21,6 +25,12 @@
 void ack_hasten(struct mesh *m)
 {
 	m->acks_urgent_until_us = m->now.mono_us + MESH_URGENT_ACKS_MS * 1000ull;
+}
+
+void ack_hasten_syncs(struct mesh *m)
+{
+	ack_hasten(m);
+	m->syncs_urgent_until_us = m->acks_urgent_until_us;
 }
 
 /* In causal mode, rounds and the gate depend on current vectors. */
@@ -46,19 +56,25 @@ bool ack_is_awaited(const struct mesh *m)
 static void send_pace(const struct mesh *m, struct peer_link *l)
 {
 	static const uint8_t padding[MESH_BATCH_BYTES]; /* see batching.c */
-	if (l->ack.allows_lazy == allows_lazy(m) || !link_has_room(l, OUTPUT_BYTES_MAX))
+	const bool wants_syncs = m->now.mono_us < m->syncs_urgent_until_us;
+	if ((l->ack.allows_lazy == allows_lazy(m) && l->ack.wants_syncs == wants_syncs) ||
+	    !link_has_room(l, OUTPUT_BYTES_MAX))
 		return;
 	l->ack.allows_lazy = allows_lazy(m);
+	l->ack.wants_syncs = wants_syncs;
 	size_t begin = peer_begin(link_out(l), PEER_ACK_PACE);
 	wire_put_u8(link_out(l), l->ack.allows_lazy);
-	if (!l->ack.allows_lazy)
-		buf_append(link_out(l), padding, sizeof(padding));
+	if (!l->ack.allows_lazy) {
+		wire_put_u8(link_out(l), wants_syncs);
+		buf_append(link_out(l), padding, sizeof(padding) - 1);
+	}
 	wire_end_section(link_out(l), begin);
 }
 
 void ack_on_pace(struct peer_link *l, struct wire *in)
 {
 	l->ack.sends_lazily = wire_u8(in) != 0;
+	l->ack.syncs_at_once = in->left > 0 && wire_u8(in) != 0;
 	(void)wire_take(in, in->left);
 }
 
@@ -93,6 +109,7 @@ static void send_acks(const struct mesh *m, struct peer_link *l)
 	}
 	if (begin != 0)
 		wire_end_section(out, begin);
+	l->ack.has_unsynced |= begin != 0;
 }
 
 void ack_on_ack(struct peer_link *l, struct wire *in)
@@ -167,9 +184,38 @@ void ack_note_wants(struct mesh *m, struct peer_link *l, const struct partset *a
 		ack->awaited[p] = 0;
 		if (partset_has(&m->written, p) && !FAULT_BREAKS("mesh.ack_wants"))
 			ack->acked[shard] = ack->goal[shard] = ack->durable[shard] =
-				ack->syncing[shard] = 0;
+				ack->syncing[shard] = ack->begun[shard] = 0;
 	}
 	m->acked_version++;
+}
+
+static void note_durable(struct mesh *m, struct link_ack *ack, const uint64_t *positions)
+{
+	for (unsigned i = 0; i < m->self.shards; i++) {
+		m->acked_version += ack->durable[i] < positions[i];
+		ack->durable[i] = max_u64(ack->durable[i], positions[i]);
+	}
+}
+
+static bool advance_all(struct mesh *m, struct peer_link *l)
+{
+	if (m->ownership.factor != 0 && !l->ownership.has_arrived)
+		return false;
+	for (unsigned i = 0; i < m->self.shards; i++)
+		advance(m, l, &m->channel[i]);
+	return true;
+}
+
+/* Later acknowledgements may follow in the same input, so the positions are taken here. */
+void ack_on_sync(struct mesh *m, struct peer_link *l, struct wire *in)
+{
+	const unsigned stage = wire_u8(in);
+	if (!wire_require(in, stage <= SYNC_DONE && m->consensus == NULL))
+		return;
+	if (stage == SYNC_DONE)
+		note_durable(m, &l->ack, l->ack.begun);
+	else if (advance_all(m, l))
+		memcpy(l->ack.begun, l->ack.acked, sizeof(l->ack.begun));
 }
 
 /* One request is outstanding at a time, so the peer's disk sets the pace. */
@@ -179,9 +225,8 @@ static void advance_durable(struct mesh *m, struct peer_link *l)
 	bool is_due = false;
 	if (!durable_is_confirmed(l, ack->request))
 		return;
+	note_durable(m, ack, ack->syncing);
 	for (unsigned i = 0; i < m->self.shards; i++) {
-		m->acked_version += ack->durable[i] != ack->syncing[i];
-		ack->durable[i] = ack->syncing[i];
 		is_due |=
 			ack->durable[i] < ack->acked[i] &&
 			ack->durable[i] < load_acquire(&m->channel[i].page->replica.committed_own);
@@ -241,11 +286,8 @@ void ack_step(struct mesh *m, struct peer_link *l)
 	if (!partset_is_empty(&l->ack.changed) && link_has_room(l, OUTPUT_BYTES_MAX) &&
 	    (!m->primary.is_on || l->primary.leaders_digest == m->primary.leaders_digest))
 		send_acks(m, l);
-	if (m->ownership.factor != 0 && !l->ownership.has_arrived)
-		return;
-	for (unsigned i = 0; i < m->self.shards; i++)
-		advance(m, l, &m->channel[i]);
-	advance_durable(m, l);
+	if (advance_all(m, l))
+		advance_durable(m, l);
 }
 
 unsigned mesh_slot_node(const struct mesh *m, unsigned slot)

@@ -7,6 +7,10 @@
 void ack_hasten(struct mesh *m);
 /* Returns true if this node or a peer needs to know at once what the workers have merged. */
 bool ack_is_urgent(const struct mesh *m);
+/* Like ack_hasten(), and the peers also sync what they acknowledge. */
+void ack_hasten_syncs(struct mesh *m);
+/* Takes a PEER_SYNC. */
+void ack_on_sync(struct mesh *m, struct peer_link *l, struct wire *in);
 /* Returns true if that is because a client waits. No timer may then delay a write or its
  * acknowledgement. */
 bool ack_is_awaited(const struct mesh *m);

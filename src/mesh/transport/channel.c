@@ -20,6 +20,7 @@ struct mesh_stream *mesh_attach_worker(struct mesh *m, unsigned shard)
 	channel->stream = mem_calloc(1, sizeof(*channel->stream));
 	channel->stream->channel = channel;
 	channel->wants_poll = true;
+	channel->hurried_lsn = 0;
 	return channel->stream;
 }
 

@@ -14,7 +14,7 @@ static inline bool durable_is_confirmed(const struct peer_link *l, uint64_t requ
 
 void durable_on_ask(const struct mesh *m, struct peer_link *l, struct wire *in);
 void durable_on_answer(struct peer_link *l, struct wire *in);
-/* Answers the peer's request once it can. */
+/* Answers the peer's request once it can, and reports the syncs that the peer has asked for. */
 void durable_step(struct mesh *m, struct peer_link *l);
 
 #endif

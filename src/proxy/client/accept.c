@@ -6,6 +6,7 @@
  * them away if accept(2) finds none nevertheless.
  */
 #include <arpa/inet.h>
+#include <endian.h>
 #include <errno.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -20,6 +21,7 @@
 
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/ipc/relay.h"
 #include "bulkhead/net/linger.h"
 #include "bulkhead/tls/stream.h"
 #include "acl/sentinel_access.h"
@@ -29,6 +31,7 @@
 #include "client/client_tls.h"
 #include "client/hangups.h"
 #include "proxy.h"
+#include "redirect/redirect.h"
 #include "session/loader.h"
 #include "session/session.h"
 
@@ -115,6 +118,27 @@ static bool is_loopback(const struct sockaddr_storage *sa)
 		       127;
 	const struct in6_addr *a = &((const struct sockaddr_in6 *)(const void *)sa)->sin6_addr;
 	return IN6_IS_ADDR_LOOPBACK(a) || (IN6_IS_ADDR_V4MAPPED(a) && a->s6_addr[12] == 127);
+}
+
+void accept_take_origin(int fd, char *peer, size_t peer_size)
+{
+	struct relay_origin record;
+	if (proxy.gossip == NULL || recv(fd, &record, sizeof(record), MSG_PEEK) != sizeof(record) ||
+	    memcmp(record.magic, RELAY_ORIGIN_MAGIC, sizeof(record.magic)) != 0 ||
+	    recv(fd, &record, sizeof(record), 0) != sizeof(record) || record.key == 0 ||
+	    be64toh(record.key) != redirect_topology()->routes.node[0].relay_key)
+		return;
+	union {
+		struct sockaddr_storage any;
+		struct sockaddr_in v4;
+		struct sockaddr_in6 v6;
+	} a = { .v6 = { .sin6_family = AF_INET6, .sin6_port = record.port } };
+	memcpy(&a.v6.sin6_addr, record.address, sizeof(record.address));
+	if (IN6_IS_ADDR_V4MAPPED(&a.v6.sin6_addr)) {
+		a.v4 = (struct sockaddr_in){ .sin_family = AF_INET, .sin_port = record.port };
+		memcpy(&a.v4.sin_addr, record.address + 12, sizeof(a.v4.sin_addr));
+	}
+	describe(&a.any, peer, peer_size);
 }
 
 /* Says why on a fresh socket and closes it. */

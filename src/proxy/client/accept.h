@@ -22,5 +22,8 @@ void accept_loader(int fd);
 
 /* The proxy holds so many more descriptors of its own than before, or fewer. */
 void accept_reserve_descriptors(int more);
+/* Before the first bytes of a connection are read. If a member's primary-port has relayed it,
+ * replaces `peer` with the address of the client. */
+void accept_take_origin(int fd, char *peer, size_t peer_size);
 
 #endif

@@ -20,6 +20,7 @@
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/tls/stream.h"
 #include "budget.h"
+#include "client/accept.h"
 #include "client/client.h"
 #include "client/client_write.h"
 #include "client/coalesce.h"
@@ -74,6 +75,7 @@ struct client *client_create(const struct accepted *connection)
 	c->fd = fd;
 	c->tls = connection->tls;
 	c->is_unix = connection->is_unix;
+	c->is_local = connection->is_local || connection->is_unix;
 	c->is_sentinel = connection->is_sentinel;
 	c->resp = 2;
 	c->created_ms = c->active_ms = c->written_ms = proxy.mono_ms;
@@ -597,6 +599,8 @@ static void read_client(struct client *c)
 		ev_io_stop(proxy.loop, &c->reader);
 		return;
 	}
+	if (c->total_in == 0 && !c->tls)
+		accept_take_origin(c->fd, c->peer, sizeof(c->peer));
 	ssize_t n = is_ending ? discard_some(c) : read_some(c);
 	/* The loop may have waited long before it came here; expiry is judged by this clock. */
 	proxy_read_clocks();

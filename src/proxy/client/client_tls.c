@@ -153,8 +153,13 @@ static void on_ready(struct ev_loop *loop, struct ev_io *io, int events)
 	if (proxy.is_stopping)
 		return;
 	if (!connection->tls) {
+		accept_take_origin(connection->fd, connection->peer, sizeof(connection->peer));
 		ssize_t n = recv(connection->fd, &byte, 1, MSG_PEEK);
 
+		if (n < 0 && errno == EAGAIN) {
+			ev_io_start(loop, io);
+			return;
+		}
 		if (n == 0 || (n < 0 && errno == ECONNRESET)) {
 			disconnect(h, NULL); /* a TCP health check */
 			return;

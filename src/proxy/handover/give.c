@@ -234,8 +234,9 @@ static struct record_head head_of(const struct client *c)
 		.redirect = c->tracking.redirect,
 		.public_redirect = c->tracking.public_redirect,
 		.flags = record_pack_flags(c->flags),
-		.marks = (c->is_unix ? MARK_UNIX : 0u) | (c->is_holding ? MARK_BEGUN : 0u) |
-			 (c->transaction ? MARK_MULTI : 0u) | (c->is_pinned ? MARK_PINNED : 0u) |
+		.marks = (c->is_unix ? MARK_UNIX : 0u) | (c->is_local ? MARK_LOCAL : 0u) |
+			 (c->is_holding ? MARK_BEGUN : 0u) | (c->transaction ? MARK_MULTI : 0u) |
+			 (c->is_pinned ? MARK_PINNED : 0u) |
 			 (transaction_is_spoilt(c) ? MARK_MULTI_FAILED : 0u),
 		.written = c->written,
 		.tracking = c->tracking.options,

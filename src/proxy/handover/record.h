@@ -44,7 +44,8 @@ enum record_mark {
 	MARK_BLOCKED = 1u << 4, /* and blocked: see deadline_ms and arrival */
 	MARK_PINNED = 1u << 5,
 	MARK_UNBLOCKED = 1u << 6, /* the blocked command ends with the error of CLIENT UNBLOCK */
-	MARKS_ALL = (1u << 7) - 1,
+	MARK_LOCAL = 1u << 7,
+	MARKS_ALL = (1u << 8) - 1,
 };
 
 struct record_head {

@@ -147,6 +147,7 @@ static struct client *restore_session(int fd, const struct record_head *head,
 							     .id = head->id,
 							     .public_id = head->public_id,
 							     .is_unix = head->marks & MARK_UNIX });
+	c->is_local = head->marks & MARK_LOCAL;
 	c->is_pinned = head->marks & MARK_PINNED;
 	c->created_ms = head->created_ms;
 	c->active_ms = head->active_ms;

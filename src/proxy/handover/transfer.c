@@ -198,7 +198,7 @@ static const char *read_record(struct transfer *t, const uint8_t *bytes, size_t 
 	}
 	if (error)
 		return error;
-	if ((head->marks & ~(uint32_t)MARK_UNIX) ||
+	if ((head->marks & ~(uint32_t)(MARK_UNIX | MARK_LOCAL)) ||
 	    (record_unpack_flags(head->flags) & CLIENT_MONITOR))
 		return "flags";
 	if (fstat(t->fd, &st) != 0 || !S_ISSOCK(st.st_mode) ||

@@ -4,22 +4,34 @@
 #include "routing/peer_wait.h"
 #include "routing/saving.h"
 
-#define DISK_POLL_S 0.01
+#define DISK_POLL_S 0.01 /* for what no doorbell announces, such as the first checkpoint */
 
 static struct list disk_waits = { &disk_waits, &disk_waits };
 static struct list peer_waits = { &peer_waits, &peer_waits };
 static struct ev_timer disk_timer; /* runs while `disk_waits` is not empty */
+
+static void finish_savings(void)
+{
+	list_each_safe (it, &disk_waits) {
+		struct blocked *b = list_container(it, struct blocked, acks_link);
+		if (b->is_counted && saving_is_over(b->saving))
+			blocked_finish(b);
+	}
+}
 
 static void on_disk_timer(struct ev_loop *loop, struct ev_timer *timer, int events)
 {
 	(void)loop;
 	(void)timer;
 	(void)events;
-	list_each_safe (it, &disk_waits) {
-		struct blocked *b = list_container(it, struct blocked, acks_link);
-		if (b->is_counted && saving_is_over(b->saving))
-			blocked_finish(b);
-	}
+	finish_savings();
+}
+
+static void count_saving(const struct saving *s, int count)
+{
+	proxy.page->disk_waits += (uint32_t)count;
+	if (peer_wait_wanted(s->peers) > 0)
+		proxy.page->peer_disk_waits += (uint32_t)count;
 }
 
 void blocked_begin_saving(struct pending *p, const struct saving *saving, uint64_t timeout_ms)
@@ -31,6 +43,8 @@ void blocked_begin_saving(struct pending *p, const struct saving *saving, uint64
 		ev_timer_start(proxy.loop, &disk_timer);
 	}
 	list_append(&disk_waits, &p->blocked->acks_link);
+	count_saving(saving, 1);
+	saving_start_syncs(saving);
 }
 
 void blocked_begin_peers(struct pending *p, struct peer_wait *wait, uint64_t timeout_ms)
@@ -42,7 +56,10 @@ void blocked_begin_peers(struct pending *p, struct peer_wait *wait, uint64_t tim
 
 void blocked_acks_step(void)
 {
-	if (!peer_wait_has_news())
+	const bool has_news = peer_wait_has_news();
+	if (!list_empty(&disk_waits) && (saving_has_news() || has_news))
+		finish_savings();
+	if (!has_news)
 		return;
 	list_each_safe (it, &peer_waits) {
 		struct blocked *b = list_container(it, struct blocked, acks_link);
@@ -58,8 +75,10 @@ void blocked_acks_end(struct blocked *b)
 	list_remove(&b->acks_link);
 	if (list_empty(&disk_waits))
 		ev_timer_stop(proxy.loop, &disk_timer);
-	if (b->saving)
+	if (b->saving) {
+		count_saving(b->saving, -1);
 		saving_end(b->saving);
+	}
 	mem_free(b->saving);
 	peer_wait_destroy(b->peers);
 }

@@ -1,9 +1,11 @@
 #include "routing/saving.h"
 
 #include "bulkhead/base/fault.h"
+#include "bulkhead/mesh/mesh.h"
 #include "bulkhead/resp/writer.h"
 #include "proxy.h"
 #include "routing/peer_wait.h"
+#include "routing/shards.h"
 
 void saving_begin(struct saving *s, struct client *c, bool wants_local, int64_t replicas)
 {
@@ -18,6 +20,34 @@ void saving_mark(struct saving *s)
 	for (unsigned i = 0; i < proxy.shard_count; i++)
 		s->end[i] =
 			atomic_load_explicit(&proxy.shards[i].page->log.end, memory_order_acquire);
+}
+
+/* Gossip takes a ring as the sign to look at `peer_disk_waits`, and acts on that for a while. */
+void saving_start_syncs(const struct saving *s)
+{
+	static uint64_t due_ms;
+	if (peer_wait_wanted(s->peers) > 0 && proxy.mono_ms >= due_ms) {
+		due_ms = proxy.mono_ms + MESH_URGENT_ACKS_MS / 2;
+		peer_wait_ring_gossip();
+	}
+	if (!s->wants_local)
+		return;
+	proxy.page->sync_requests++;
+	for (unsigned i = 0; i < proxy.shard_count; i++) {
+		if (proxy.shards[i].page->log.stable < s->end[i])
+			proxy.bells_due |= 1ull << i;
+	}
+	shards_ring_bells();
+}
+
+bool saving_has_news(void)
+{
+	static uint64_t seen;
+	const uint64_t before = seen;
+	seen = 0;
+	for (unsigned i = 0; i < proxy.shard_count; i++)
+		seen += proxy.shards[i].page->log.stable;
+	return seen != before;
 }
 
 void saving_end(struct saving *s)

@@ -29,5 +29,9 @@ bool saving_is_done(const struct saving *s);
 bool saving_is_over(const struct saving *s);
 /* How many logs of a node, and how many replicas, have it. `c` is NULL if it is gone. */
 void saving_write(const struct saving *s, struct client *c, struct buf *reply);
+/* Has the WALs that the client waits for synced at once, here and on the peers. */
+void saving_start_syncs(const struct saving *s);
+/* Returns true if more of some WAL has become durable since the last call. */
+bool saving_has_news(void);
 
 #endif

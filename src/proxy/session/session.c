@@ -388,16 +388,10 @@ bool client_has_left(struct client *c)
 	return n == 0 || (n < 0 && errno != EAGAIN && errno != EINTR);
 }
 
-static bool is_local(const struct client *c)
-{
-	return c->is_unix || strncmp(c->peer, "127.", 4) == 0 ||
-	       strncmp(c->peer, "[::1]:", 6) == 0 || strncmp(c->peer, "[::ffff:127.", 12) == 0;
-}
-
 bool debug_is_allowed(const struct client *c)
 {
 	int who = proxy.settings.enable_debug_command;
-	return who == DEBUG_COMMAND_YES || (who == DEBUG_COMMAND_LOCAL && is_local(c));
+	return who == DEBUG_COMMAND_YES || (who == DEBUG_COMMAND_LOCAL && c->is_local);
 }
 
 void client_update_reader(struct client *c)

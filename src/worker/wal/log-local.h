@@ -38,6 +38,8 @@ struct worker_log {
 	struct worker_mirror mirror;
 	struct wal_files files;  /* as the predecessor has left them */
 	uint64_t last_synced;    /* when the log was settled last */
+	uint64_t told_stable;    /* when the proxies were last told of it */
+	uint64_t sync_requests;  /* the sum of the proxies' counts, as last served */
 	uint64_t napped_at;      /* what was committed at the last nap */
 	uint64_t ended_group_ns; /* the last group_ends_ns for which the writer was woken */
 	uint64_t timer_ns;       /* the last next_write_ns for which write_timer was set */

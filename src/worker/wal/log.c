@@ -645,6 +645,27 @@ static void wake_withholding(struct worker_log *log)
 	}
 }
 
+/* The fence: a proxy stores `disk_waits` before it looks at `stable`. */
+static void serve_disk_waits(struct worker_log *log)
+{
+	struct worker *w = log->w;
+	const uint64_t stable = load(&words(w)->stable);
+	const bool has_news = stable != log->told_stable;
+	uint64_t requests = 0;
+	log->told_stable = stable;
+	if (has_news)
+		atomic_thread_fence(memory_order_seq_cst);
+	for (unsigned slot = 0; slot < w->proxy_count; slot++) {
+		requests += load(&w->proxypages[slot]->sync_requests);
+		if (has_news && (w->live_proxies >> slot & 1) &&
+		    w->proxypages[slot]->disk_waits != 0)
+			doorbell_ring(&w->proxy_bells[slot]);
+	}
+	if (requests != log->sync_requests)
+		log_sync_for_client(w);
+	log->sync_requests = requests;
+}
+
 void log_turn(struct worker *w)
 {
 	struct worker_log *log = w->log;
@@ -672,6 +693,7 @@ void log_turn(struct worker *w)
 		log->urgency_ns = w->last_ns;
 		sync_if_urgent(log);
 	}
+	serve_disk_waits(log);
 	log_report(log);
 	if (wants_next(log))
 		log_ask_next(log);
@@ -685,6 +707,12 @@ void log_hurry(struct worker *w)
 		urge_others(w, load(&words(w)->committed));
 	}
 	sync_now(w->log);
+}
+
+void log_sync_for_client(struct worker *w)
+{
+	if (w->log != NULL && load(&words(w)->stable) < load(&words(w)->end))
+		log_hurry(w);
 }
 
 void log_leave_file(struct worker *w)

@@ -60,6 +60,8 @@ bool log_has_news(struct worker *w);
 void log_stop(struct worker *w);
 /* Has all shards' logs synced soon, until this one is final up to its present end. */
 void log_hurry(struct worker *w);
+/* The same, unless there is no WAL or all of it is durable. */
+void log_sync_for_client(struct worker *w);
 /* Has the log go on in a new file, so that a checkpoint whose cut lies there covers all before. */
 void log_leave_file(struct worker *w);
 /* False: it does, or it cannot be written. */
