@@ -119,6 +119,14 @@ groups:
           summary: "p99 of {{ $labels.role }} {{ $labels.slot }} on {{ $labels.instance }} is {{ $value | humanizeDuration }}"
           runbook: operate/RUNBOOK.md#bulkheadslowcommands
 
+      - alert: BulkheadSlowRequests
+        expr: histogram_quantile(0.99, rate(bulkhead_request_duration_seconds_bucket[5m])) > 0.1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "p99 of requests on {{ $labels.instance }}, with their waits, is {{ $value | humanizeDuration }}"
+          runbook: operate/RUNBOOK.md#bulkheadslowrequests
+
       - alert: BulkheadProcessSaturated
         expr: rate(bulkhead_process_cpu_seconds_total[5m]) > 0.9
         for: 15m

@@ -894,6 +894,7 @@ EXTRA_DIST += \
 	tests/process/test_pipeline_order.py \
 	tests/process/test_power.py \
 	tests/process/test_prefix.py \
+	tests/process/test_prefix_report.py \
 	tests/process/test_prerequisites.py \
 	tests/process/test_procedures.py \
 	tests/process/test_programs.py \
@@ -934,6 +935,7 @@ EXTRA_DIST += \
 	tests/process/test_unsent_definitions.py \
 	tests/process/test_upgrade.py \
 	tests/process/test_virtual_clock.py \
+	tests/process/test_wait_causes.py \
 	tests/process/test_wait_history.py \
 	tests/process/test_slow_reads.py \
 	tests/process/test_wakeups.py \

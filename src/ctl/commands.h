@@ -36,6 +36,11 @@ int export_running(const struct control_place *place, int out);
 /* argv[0] is "import"; returns the exit code. */
 int import_run(const struct control_place *place, int argc, char **argv);
 
+/* ---- prefixes.c: `bulkheadctl prefixes`: the memory of the keys, by prefix. ---- */
+
+/* argv[0] is "prefixes". Returns the exit code. */
+int prefixes_run(const struct control_place *place, int argc, char **argv);
+
 /* ---- shadow/shadow.c ---- */
 /* `bulkheadctl shadow`: relays clients to one server, mirrors their commands to another, and
  * compares the replies (ADR 47). */

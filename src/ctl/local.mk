@@ -38,6 +38,8 @@ src_ctl_libctl_a_SOURCES = \
 	src/ctl/losses.c \
 	src/ctl/members.c \
 	src/ctl/options.c \
+	src/ctl/prefix_table.c \
+	src/ctl/prefixes.c \
 	src/ctl/program.c \
 	src/ctl/replay.c \
 	src/ctl/shadow/call.c \

@@ -39,9 +39,11 @@ static const char usage[] =
 	"                               or with --strict on a warning too\n"
 	"  ps                           show memory use per process\n"
 	"  top [--interval SECONDS] [--count N]\n"
-	"                               show load, latency and restarts live\n"
+	"                               show load, latency, its causes and restarts live\n"
 	"  hotkeys [--seconds N] [--count N] [--json]\n"
 	"                               find the most accessed keys; default: 5 s, 20 keys\n"
+	"  prefixes [--match PATTERN] [--count N] [--json]\n"
+	"                               show which key prefixes take the most memory\n"
 	"  metrics                      print all metrics in Prometheus' text format\n"
 	"  cluster status [--json]      show each peer's state, lag and last error\n"
 	"  cluster join HOST:PORT       join the cluster of the member with that peer port\n"
@@ -212,6 +214,7 @@ static const struct local_command {
 	{ .name = "checkpoint", .run = run_checkpoint },
 	{ .name = "export", .run = export_run, .has_help = true },
 	{ .name = "import", .run = import_run, .has_help = true },
+	{ .name = "prefixes", .run = prefixes_run, .has_help = true },
 	{ .name = "restore", .run = run_restore, .has_help = true },
 	{ .name = "shadow", .run = shadow_run, .has_help = true },
 	{ .name = "top", .run = top_run, .has_help = true },

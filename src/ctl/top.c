@@ -26,7 +26,8 @@
 static const char usage[] =
 	"usage: bulkheadctl top [--interval SECONDS] [--count N]\n"
 	"\n"
-	"Shows load, latency and restarts per process, the top commands, and peers. q quits.\n"
+	"Shows load and latency, what clients wait for, each process, the top commands,\n"
+	"and peers. q quits.\n"
 	"\n"
 	"  --interval SECONDS  time between updates, 0.1 to 3600; default: 1\n"
 	"  --count N           print N updates and exit; default without a terminal: 1\n";

@@ -58,6 +58,33 @@ static void write_node(const struct summary *s, struct buf *out)
 		   duration(s->load.p99_s).text, number(100 * s->hit_ratio, "%").text);
 }
 
+/* Appends the first rows that have grown in the interval, with their rates times `factor`. */
+static void write_leaders(const struct summary_ranking *r, const char *prefix, double factor,
+			  const char *unit, struct buf *out)
+{
+	enum { LEADERS_MAX = 3 };
+	unsigned n = 0;
+
+	for (; n < r->count && n < LEADERS_MAX && r->row[n].per_second * factor >= 0.05; n++)
+		buf_printf(out, "%s %s%s (%.1f%s)", n > 0 ? "," : "", prefix, r->row[n].name,
+			   r->row[n].per_second * factor, unit);
+	buf_append_str(out, n > 0 ? "\n" : " -\n");
+}
+
+/* The rate of a sum of waiting times is the mean number of clients that wait. */
+static void write_waits(const struct summary *s, struct buf *out)
+{
+	buf_printf(out, "with waits: p50 %s, p99 %s\nclients waiting for:",
+		   duration(s->requests.p50_s).text, duration(s->requests.p99_s).text);
+	write_leaders(&s->waits, "", 1, "", out);
+	if (s->shard_waits.count > 0 && s->shard_waits.row[0].per_second >= 0.05) {
+		buf_append_str(out, "busy shards:");
+		write_leaders(&s->shard_waits, "shard ", 1, " clients", out);
+	}
+	buf_append_str(out, "time in commands:");
+	write_leaders(&s->command_time, "", 100, "%", out);
+}
+
 static void write_cross_shard(const struct summary *s, struct buf *out)
 {
 	double sum = 0;
@@ -151,6 +178,7 @@ static void write_ranking(const char *heading, const struct summary_ranking *r, 
 void top_frame_write(const struct summary *s, struct buf *out)
 {
 	write_node(s, out);
+	write_waits(s, out);
 	write_cross_shard(s, out);
 	write_persistence(s, out);
 	write_conditions(s, out);

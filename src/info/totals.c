@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "bulkhead/command/table.h"
 #include "bulkhead/info/error_codes.h"
 #include "bulkhead/ipc/searchpage.h"
 
@@ -66,7 +67,7 @@ void totals_sum(const struct node_view *node, struct totals *out)
 	out->resident_bytes = out->proxy.resident_bytes + out->shard.resident_bytes;
 }
 
-void totals_command(const struct node_view *node, unsigned id, struct command_counter *out)
+static void sum_command(const struct node_view *node, unsigned id, struct command_counter *out)
 {
 	uint64_t extra = 0;
 	*out = (struct command_counter){ 0 };
@@ -87,15 +88,33 @@ void totals_command(const struct node_view *node, unsigned id, struct command_co
 	out->calls = out->calls > extra ? out->calls - extra : 0;
 }
 
-void totals_latency(const struct node_view *node, unsigned id, uint64_t buckets[LATENCY_BUCKETS])
+/* A proxy counts the calls of EXEC, but the workers run it, and count its time, as shard_exec. */
+void totals_command(const struct node_view *node, unsigned id, struct command_counter *out)
 {
-	memset(buckets, 0, LATENCY_BUCKETS * sizeof(*buckets));
+	struct command_counter on_shards;
+	sum_command(node, id, out);
+	if (id != COMMAND_exec)
+		return;
+	sum_command(node, COMMAND_shard_exec, &on_shards);
+	out->usec += on_shards.usec;
+}
+
+static void add_latency(const struct node_view *node, unsigned id, uint64_t *buckets)
+{
 	for (unsigned b = 0; b < LATENCY_BUCKETS; b++) {
 		for (unsigned i = 0; i < node->proxy_count && !node->omits_proxy_counts; i++)
 			buckets[b] += node->proxies[i]->latency[id][b];
 		for (unsigned s = 0; s < node->shard_count; s++)
 			buckets[b] += node->shards[s]->stats.latency[id][b];
 	}
+}
+
+void totals_latency(const struct node_view *node, unsigned id, uint64_t buckets[LATENCY_BUCKETS])
+{
+	memset(buckets, 0, LATENCY_BUCKETS * sizeof(*buckets));
+	add_latency(node, id, buckets);
+	if (id == COMMAND_exec)
+		add_latency(node, COMMAND_shard_exec, buckets);
 }
 
 struct error_counter *totals_error_counter(struct error_counter *table, size_t max,

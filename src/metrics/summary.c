@@ -143,6 +143,19 @@ static void read_ratios(const struct interval *in, struct summary *s)
 	}
 }
 
+static void read_waits(const struct interval *in, struct summary *s)
+{
+	const struct sample *durations = snapshot_find(in->now, "request_duration_seconds", "");
+	struct histogram requests = { 0 };
+
+	if (durations)
+		histogram_add(&requests, durations, in->before);
+	set_percentiles(in, &requests, &s->requests);
+	rank(in, "client_wait_seconds_total", "cause", &s->waits);
+	rank(in, "shard_client_wait_seconds_total", "shard", &s->shard_waits);
+	rank(in, "command_duration_seconds", "command", &s->command_time);
+}
+
 void summary_make(const struct snapshot *now, const struct snapshot *before, struct summary *ret)
 {
 	const double seconds =
@@ -168,4 +181,5 @@ void summary_make(const struct snapshot *now, const struct snapshot *before, str
 	set_percentiles(in, &all, &ret->load);
 	rank(in, "command_calls_total", "command", &ret->commands);
 	rank(in, "errors_total", "code", &ret->errors);
+	read_waits(in, ret);
 }

@@ -174,6 +174,7 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/util/quote.c \
 	src/proxy/util/redact.c \
 	src/proxy/util/table.c \
+	src/proxy/waits.c \
 	src/proxy/yield.c
 src_proxy_libproxy_a_CPPFLAGS = $(PROXY_CPPFLAGS)
 

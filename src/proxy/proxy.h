@@ -275,6 +275,12 @@ struct written {
 	uint64_t reviewed_ms;       /* `state` accounts for the losses found up to then */
 };
 
+/* Why a client waits: waits.c. */
+struct client_cause {
+	uint8_t cause; /* enum wait_cause */
+	uint8_t shard; /* with CAUSE_SHARD */
+};
+
 struct client {
 	uint64_t id; /* names this proxy's slot, so it changes when the client moves */
 	int fd;
@@ -324,6 +330,9 @@ struct client {
 	struct output out;
 	struct pending *first, *last;
 	struct pending *pushed_last; /* a message among these that PUSH_IN_ORDER may not overtake */
+	struct pending *timed;       /* the one whose latency is measured: stats_time_request() */
+	uint64_t timed_ns;           /* when that request arrived; 0: there is none */
+	struct client_cause in_ring; /* of its oldest request; set only within waits_sample() */
 	uint64_t *push_marks;        /* by enum push_place and shard: reply/pending.c */
 	uint32_t pending_count;
 	size_t pending_bytes; /* replies that are finished but not at their turn */
@@ -489,6 +498,7 @@ struct proxy {
 	const struct client_hooks *client_hooks;
 	const struct relay_hooks *relay_hooks;
 	int64_t tls_expiry_s; /* of the server certificate, as Unix time */
+	uint8_t tls_serial[PROXY_SERIAL_BYTES];
 };
 extern struct proxy proxy;
 

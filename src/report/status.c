@@ -1,5 +1,7 @@
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "bulkhead/base/clock.h"
@@ -41,6 +43,40 @@ static void text_maxmemory(const struct node *node, struct buf *out)
 	if (node->settings.maxmemory != 0)
 		buf_printf(out, "maxmemory: the data takes %.1f MiB of %.1f MiB (%.1f %%)\n",
 			   (double)bytes / mib, limit / mib, 100.0 * (double)bytes / limit);
+}
+
+/* As `openssl x509 -serial` prints it. */
+static void text_serial(const uint8_t serial[PROXY_SERIAL_BYTES], struct buf *out)
+{
+	unsigned at = 0;
+
+	while (at + 1 < PROXY_SERIAL_BYTES && serial[at] == 0)
+		at++;
+	for (; at < PROXY_SERIAL_BYTES; at++)
+		buf_printf(out, "%02X", serial[at]);
+}
+
+/* The proxies say what they serve. A second line means that they do not agree yet. */
+static void text_certificate(const struct node *node, struct buf *out)
+{
+	const struct proxypage *shown = NULL;
+
+	for (uint32_t i = 0; i < node->proxies && node->settings.tls_port != 0; i++) {
+		const struct proxypage *page = node->proxy_page[i];
+		const time_t expiry = (time_t)page->tls_expiry_s;
+		char text[64];
+		struct tm tm;
+
+		if (role_status(node, ROLE_PROXY, i).state != SLOT_UP || expiry == 0 ||
+		    !gmtime_r(&expiry, &tm) ||
+		    (shown && memcmp(shown->tls_serial, page->tls_serial, PROXY_SERIAL_BYTES) == 0))
+			continue;
+		shown = page;
+		strftime(text, sizeof(text), "%Y-%m-%d %H:%M:%S UTC", &tm);
+		buf_append_str(out, "certificate: serial ");
+		text_serial(page->tls_serial, out);
+		buf_printf(out, ", expires %s\n", text);
+	}
 }
 
 static void text_compression(const struct node *node, struct buf *out)
@@ -126,6 +162,7 @@ void status_text(const struct node *node, struct buf *out)
 	text_memory(node, out);
 	text_maxmemory(node, out);
 	text_compression(node, out);
+	text_certificate(node, out);
 	text_archive(node, out);
 	text_import(node, out);
 	reshard_status_text(node, out);

@@ -241,6 +241,17 @@ static int64_t unix_time(const ASN1_TIME *when)
 	return ASN1_TIME_to_tm(when, &parts) ? timegm(&parts) : 0;
 }
 
+void tls_context_serial(const struct tls_context *context, uint8_t *ret, size_t size)
+{
+	const X509 *cert = SSL_CTX_get0_certificate(context->ssl);
+	const ASN1_INTEGER *serial = cert ? X509_get0_serialNumber(cert) : NULL;
+	const size_t len = serial ? (size_t)ASN1_STRING_length(serial) : 0;
+
+	memset(ret, 0, size);
+	for (size_t i = 1; i <= len && i <= size; i++)
+		ret[size - i] = ASN1_STRING_get0_data(serial)[len - i];
+}
+
 bool tls_context_validity(const struct tls_context *context, int64_t *ret_not_before_s,
 			  int64_t *ret_not_after_s)
 {

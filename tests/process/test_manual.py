@@ -314,6 +314,11 @@ def test_top_and_hotkeys(running, section):
     running.follow(section)
 
 
+@follows("MONITORING.md#memory-by-prefix")
+def test_memory_by_prefix(running, section):
+    assert "largest keys" in running.follow(section)
+
+
 @pytest.mark.real_time("programs")
 @follows("TLS.md#tools")
 def test_import_over_tls(operator, section):

@@ -350,6 +350,21 @@ def test_an_expired_certificate_starts_but_does_not_reload(make_node, ca):
     assert 86400 < node.client().info("stats")["tls_server_cert_expires_in_seconds"] <= 2 * 86400
 
 
+def test_status_names_the_certificate_in_use(make_node, ca):
+    def await_shown(pair):
+        text = subprocess.run(["openssl", "x509", "-in", pair.cert, "-noout", "-serial", "-enddate", "-dateopt", "iso_8601"],
+                              capture_output=True, text=True, check=True).stdout
+        serial, expiry = re.fullmatch(r"serial=(\w+)\nnotAfter=(.*)Z\n", text).groups()
+        await_event("status shows it", lambda: re.findall(r"^certificate: (.*)", node.ctl("status"), re.M) == [
+            f"serial {serial}, expires {expiry} UTC"], every=0.05)
+
+    first, second = ca.issue("first"), ca.issue("second")
+    node = make_node(first)
+    await_shown(first)
+    node.client().execute_command("CONFIG", "SET", "tls-cert-file", str(second.cert), "tls-key-file", str(second.key))
+    await_shown(second)
+
+
 # ---- traffic ----
 
 

@@ -31,6 +31,7 @@
 #include "bulkhead/ipc/limits.h"
 #include "bulkhead/ipc/request_class.h"
 #include "bulkhead/ipc/spans.h"
+#include "bulkhead/ipc/waits.h"
 
 #define PROXYPAGE_MAGIC 0x7978727048427562ull
 #define PROXYPAGE_BYTES 2097152u
@@ -68,6 +69,8 @@ struct proxy_stats {
 	/* Largest buffers of one client in the last seconds. These do not add up. */
 	uint64_t recent_max_input_bytes, recent_max_output_bytes;
 };
+
+enum { PROXY_SERIAL_BYTES = 20 }; /* RFC 5280, 4.1.2.2 */
 
 struct proxy_tls_stats {
 	uint64_t handshakes, handshakes_resumed, handshakes_failed;
@@ -173,6 +176,8 @@ struct proxypage {
 	_Atomic uint64_t barrier_failed_ms; /* when a search gave up; 0: one has passed since */
 	_Alignas(64) struct balance_words balance;
 	struct span_ring spans;
+	struct wait_stats waits;
+	uint8_t tls_serial[PROXY_SERIAL_BYTES]; /* of the server certificate; big-endian */
 	struct awaited_keys awaited;
 	_Alignas(64) struct feed_replicas feed;
 	_Alignas(64) _Atomic uint64_t quiet_shards; /* whose rings may hold a REQUEST_QUIET */

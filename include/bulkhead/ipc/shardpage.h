@@ -113,7 +113,8 @@ struct shard_stats {
 	/* Lua's memory: of EVAL and of functions; and what the arena holds of both. */
 	uint64_t eval_lua_bytes, function_lua_bytes, script_bytes, library_bytes;
 	uint64_t scripts, libraries, functions;
-	uint64_t log_waits; /* times that a transaction waited for room in the log buffer */
+	uint64_t log_waits;     /* times that a transaction waited for room in the log buffer */
+	uint64_t log_waited_ms; /* monotonic: when the worker last waited for its WAL */
 	int64_t last_start_pause_us; /* death of the predecessor to first request served */
 	/* Estimated by the expiry cycle: share of the keys with a TTL that await removal. */
 	uint64_t expired_stale_ppm;

@@ -102,7 +102,7 @@ struct summary_process {
 	struct summary_load load;
 };
 
-/* The most frequent commands or error codes of the interval, in descending order. */
+/* The counters of a metric that have grown the most in the interval, in descending order. */
 struct summary_ranking {
 	unsigned count;
 	struct summary_ranked {
@@ -127,6 +127,9 @@ struct summary {
 	struct summary_peer peer[SUMMARY_PEERS_MAX];
 	struct summary_primary primary[SUMMARY_PEERS_MAX];
 	struct summary_ranking commands, errors;
+	struct summary_load requests; /* with all waits; `per_second` is not set */
+	/* In seconds: the time in each command, and clients' waits by cause and by busy shard. */
+	struct summary_ranking command_time, waits, shard_waits;
 };
 
 /* Rates and percentiles are unknown if `before` is empty or from an earlier supervisor. */

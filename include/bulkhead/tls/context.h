@@ -72,5 +72,7 @@ void tls_context_destroy(struct tls_context *context);
 /* The validity period of the context's own certificate as Unix times; false if it has none. */
 bool tls_context_validity(const struct tls_context *context, int64_t *ret_not_before_s,
 			  int64_t *ret_not_after_s);
+/* Its serial number, big-endian with leading zeros; of a longer one, the last `size` bytes. */
+void tls_context_serial(const struct tls_context *context, uint8_t *ret, size_t size);
 
 #endif

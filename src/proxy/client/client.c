@@ -467,6 +467,8 @@ void client_process(struct client *c)
 		budget_charge(POOL_PROXY_OUTPUT, owed - before);
 	if (c->flags & CLIENT_CLOSING)
 		return;
+	if (!c->timed)
+		stats_time_request(c);
 	if (c->speculation.is_active && c->wait == WAIT_NONE)
 		c->flags |= CLIENT_BARRIER;
 	if (is_input_pinned(c)) {

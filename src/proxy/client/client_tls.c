@@ -60,6 +60,7 @@ void client_tls_load(int bundle)
 	int64_t not_before_s;
 	if (!tls_context_validity(context, &not_before_s, &proxy.tls_expiry_s))
 		proxy.tls_expiry_s = 0;
+	tls_context_serial(context, proxy.tls_serial, sizeof(proxy.tls_serial));
 }
 
 static void destroy(struct handshake *h)

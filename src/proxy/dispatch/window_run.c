@@ -195,9 +195,10 @@ static bool read_transaction(struct client *c, const struct window *w)
 		dispatch_lap_ns = clock_mono_ns();
 	if (!direct_read_transaction(c, w->calls, w->count))
 		return false;
+	const uint64_t began_ns = dispatch_lap_ns;
 	count_answered(c, w->calls, w->count);
 	stats_count_calls(&command_table[COMMAND_multi], 0, 1);
-	stats_count_calls(&command_table[COMMAND_exec], 0, 1);
+	stats_count_calls(&command_table[COMMAND_exec], dispatch_lap_ns - began_ns, 1);
 	return true;
 }
 

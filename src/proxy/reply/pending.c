@@ -275,6 +275,8 @@ static void uncount(struct client *c, const struct pending *p)
 	c->pending_bytes -= p->bytes;
 	if (c->pushed_last == p)
 		c->pushed_last = NULL;
+	if (c->timed == p)
+		stats_end_request(c);
 }
 
 /* The same, because its turn has come. */
@@ -589,7 +591,8 @@ void pending_abandon(struct client *c)
 		p->sender = slow_sender_ref(sender);
 	}
 	slow_sender_unref(sender);
-	c->first = c->last = c->pushed_last = NULL;
+	c->first = c->last = c->pushed_last = c->timed = NULL;
+	c->timed_ns = 0;
 	c->pending_count = 0;
 	c->pending_bytes = 0;
 }

@@ -1,6 +1,7 @@
 /* Figures that are derived rather than counted: the view of the node, rates, memory and CPU. */
 #include "report/figures.h"
 
+#include <string.h>
 #include <sys/resource.h>
 
 #include "bulkhead/base/clock.h"
@@ -139,6 +140,7 @@ void stats_cron(void)
 	sample();
 	publish_rates();
 	proxy.page->tls_expiry_s = proxy.tls_expiry_s;
+	memcpy(proxy.page->tls_serial, proxy.tls_serial, sizeof(proxy.tls_serial));
 	sample_client_buffers();
 	st->used_memory = mem_used() + tls_memory_used();
 	if (st->used_memory > st->used_memory_peak)

@@ -114,6 +114,12 @@ bool blocked_is_idle(const struct client *c)
 	return b && b->is_counted && !b->is_trying;
 }
 
+bool blocked_awaits_disk(const struct pending *p)
+{
+	const struct saving *s = p->blocked->saving;
+	return s && s->wants_local && !saving_is_done(s);
+}
+
 bool blocked_is_consumer(const struct client *c)
 {
 	return c->times_blocked >= CONSUMER_BLOCKS;

@@ -90,6 +90,8 @@ void blocked_take_back(struct client *c, const char *command, size_t len, uint64
 /* Keeps c's blocking command, if any, from waiting. It is answered if a shard serves it before the
  * cancellation. Otherwise it gets no reply, and the connection ends. */
 void blocked_recall(struct client *c);
+/* Returns true if p, which is blocked, is a WAITAOF that waits for this node's disk. */
+bool blocked_awaits_disk(const struct pending *p);
 /* Returns true if c->suspended describes c's next command. */
 bool blocked_is_suspended(const struct client *c);
 /* Returns true if that command was blocked, and is not a search or an EXEC. */

@@ -266,8 +266,7 @@ void shards_cron(void)
 	}
 }
 
-/* Does a request keep the shard from running others for longer than one should take? */
-static bool is_occupied(const struct shardpage *page)
+bool shards_is_occupied(const struct shardpage *page)
 {
 	enum { LONG_TICKS = 2 };
 	uint64_t word = fence_ready(&page->fence);
@@ -297,7 +296,7 @@ uint64_t shards_serving(void)
 unsigned shards_any(void)
 {
 	for (unsigned s = 0; s < proxy.shard_count; s++) {
-		if (is_serving(s) && !is_occupied(proxy.shards[s].page))
+		if (is_serving(s) && !shards_is_occupied(proxy.shards[s].page))
 			return s;
 	}
 	const uint64_t serving = shards_serving(),

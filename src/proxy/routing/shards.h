@@ -64,6 +64,8 @@ bool shards_are_gated(void);
 enum mesh_catch_up shards_catch_up(void);
 /* The shards that are up and not BUSY. */
 uint64_t shards_serving(void);
+/* Does a request keep the shard from running others for longer than one should take? */
+bool shards_is_occupied(const struct shardpage *page);
 /* Where to run what any shard can: the first one, unless something long occupies it. */
 unsigned shards_any(void);
 

@@ -108,6 +108,11 @@ __attribute__((noinline)) static void look_closely(uint64_t shards, uint64_t ver
 	ask_for_wakeup();
 }
 
+uint64_t withheld_shards(void)
+{
+	return withholding;
+}
+
 void withheld_look(uint64_t shards)
 {
 	if (shards == 0)

@@ -33,6 +33,40 @@ void stats_count_latency(const struct command *cmd, uint64_t usec)
 		proxy.page->latency[cmd->id][latency_bucket(usec)]++;
 }
 
+void stats_end_request(struct client *c)
+{
+	const uint64_t usec = (proxy.mono_ns - c->timed_ns) / 1000;
+	proxy.page->waits.requests[latency_bucket(usec)]++;
+	proxy.page->waits.request_us += usec;
+	c->timed = NULL;
+	c->timed_ns = 0;
+}
+
+/* Returns true if the client may have asked to wait, as with BLPOP. */
+static bool may_await_data(const struct client *c)
+{
+	if (c->wait != WAIT_DATA)
+		return c->speculation.is_active ||
+		       (c->suspended && c->suspended->number == c->total_commands);
+	return c->last_command != &command_table[COMMAND_wait] &&
+	       c->last_command != &command_table[COMMAND_waitaof];
+}
+
+void stats_time_request(struct client *c)
+{
+	const bool is_waiting = c->last || c->is_holding;
+	if (!is_waiting && c->timed_ns == 0)
+		return;
+	if (may_await_data(c)) {
+		c->timed_ns = 0;
+	} else if (!is_waiting) { /* the proxy has held the command, and now answered it */
+		stats_end_request(c);
+	} else {
+		c->timed = c->last;
+		c->timed_ns = c->timed_ns != 0 ? c->timed_ns : proxy.mono_ns;
+	}
+}
+
 size_t stats_error_code(const char *text, size_t len, const char **ret)
 {
 	const char *end = len ? memchr(text, ' ', len) : NULL;
@@ -96,6 +130,7 @@ void stats_reset(void)
 	memset(proxy.page->extra_parts, 0, sizeof(proxy.page->extra_parts));
 	memset(proxy.page->errors, 0, sizeof(proxy.page->errors));
 	memset(&proxy.page->tls, 0, sizeof(proxy.page->tls));
+	memset(&proxy.page->waits, 0, sizeof(proxy.page->waits));
 	memset(ns_rest, 0, sizeof(ns_rest));
 }
 

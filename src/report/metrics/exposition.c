@@ -92,6 +92,39 @@ static bool put_command(const struct node_view *view, unsigned id, struct metric
 	return true;
 }
 
+static void put_waits(const struct node_view *view, struct metrics_writer *w)
+{
+	struct wait_stats sum = { 0 };
+
+	for (unsigned i = 0; i < view->proxy_count; i++) {
+		const struct wait_stats *one = &view->proxies[i]->waits;
+
+		sum.request_us += one->request_us;
+		for (unsigned b = 0; b < LATENCY_BUCKETS; b++)
+			sum.requests[b] += one->requests[b];
+		for (unsigned cause = 0; cause < WAIT_CAUSES; cause++)
+			sum.cause_us[cause] += one->cause_us[cause];
+		for (unsigned s = 0; s < view->shard_count; s++)
+			sum.shard_us[s] += one->shard_us[s];
+	}
+	metrics_histogram(w, "request_duration_seconds",
+			  "From arrival to reply, of requests that no proxy answers at once.",
+			  sum.requests, FINE_STEP, sum.request_us);
+	for (unsigned cause = CAUSE_NONE + 1; cause < WAIT_CAUSES; cause++) {
+		metrics_label(w, "cause", wait_cause_name(cause));
+		metrics_sample(
+			w, "client_wait_seconds_total",
+			"Time that clients have waited, sampled; without BLPOP and the like.",
+			(double)sum.cause_us[cause] / 1e6);
+	}
+	for (unsigned s = 0; s < view->shard_count; s++) {
+		metrics_label_number(w, "shard", s);
+		metrics_sample(w, "shard_client_wait_seconds_total",
+			       "Time that clients have waited because the shard was busy.",
+			       (double)sum.shard_us[s] / 1e6);
+	}
+}
+
 static void label_process(struct metrics_writer *w, const struct role_status *slot)
 {
 	metrics_label(w, "role", role_name(slot->role));
@@ -184,6 +217,8 @@ void exposition_write_samples(const struct node *node, struct buf *out)
 	put_errors(&r, &w);
 	for (unsigned id = 0; id < COMMAND__COUNT; id++)
 		is_used[id] = put_command(&r.view, id, &w);
+	is_used[COMMAND_shard_exec] = is_used[COMMAND_exec];
+	put_waits(&r.view, &w);
 	roles_each(slot, i, node) put_process(node, &slot, is_used, &w);
 	for (uint32_t i = 0; i < node->shards; i++) {
 		figures_of_shard(&node->settings, r.view.shards[i], &r.figures);

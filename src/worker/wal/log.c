@@ -188,6 +188,7 @@ void log_await(struct worker_log *log, bool (*is_done)(struct worker_log *log))
 			_exit(EX_OK);
 		log_turn(log->w);
 		crashpage_beat(log->w->crash);
+		log->w->page->stats.log_waited_ms = clock_mono_ms();
 		nanosleep(&(struct timespec){ .tv_nsec = AWAIT_NS }, NULL);
 	}
 }
@@ -341,6 +342,7 @@ static void wait_for_writer(struct wal *wal)
 	struct worker *w = log->w;
 	bool is_hopeless = has_waited_long(log);
 	w->page->stats.log_waits++;
+	w->page->stats.log_waited_ms = clock_mono_ms();
 	hand_over(log); /* the open transaction has no frame yet */
 	log_report(log);
 	if (ends_pacing(log))
