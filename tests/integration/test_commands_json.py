@@ -171,6 +171,20 @@ def test_several_shards(big_node):
     assert wire("EVAL", script, 2, a, b) == b"902"
 
 
+@pytest.mark.parametrize("before, writes, after", [
+    ("{}", "$.a {} $.a.x 1", '{"a":{}}'), ("{}", "$.a 1 $.b 2 $.a 3", '{"a":1,"b":2}'), ('{"a":0}', "$.a 1 $.a 2", '{"a":2}'),
+    ('{"a":0,"b":0}', '$ {"c":0,"b":0,"a":0} $.* 1', '{"c":0,"b":1,"a":1}'), ('{"a":0}', "$ {} $.a 1 $.b 2", '{"b":2}'),
+    ("[1,2]", "$[0] 2 $[?(@==2)] 9", "[2,9]"), ("[1,2]", "$ [1,2,3] $[-1] 9", "[1,9,3]"), ('{"a":{}}', "$.a [] $.a.x 1", '{"a":[]}')])
+def test_mset_evaluates_all_paths_first(big_node, before, writes, after):
+    wire, words = big_node.wire(), writes.split()
+    keys = [keys_on(shard, big_node.shards, 1)[0] for shard in range(3)]
+    command = ["JSON.MSET", *(word for path, value in zip(words[::2], words[1::2]) for key in keys for word in (key, path, value))]
+    for commands in ([command], [("MULTI",), command, ("EXEC",)]):
+        wire("JSON.MSET", *(word for key in keys for word in (key, "$", before)))
+        assert wire.pipeline(commands)[-1] in ("OK", ["OK"])
+        assert wire("JSON.MGET", *keys, ".") == [after.encode()] * 3
+
+
 def test_ttl_watch_tracking_and_events(node, client):
     listener, watcher = node.wire(), node.wire(resp=3)
     stored(client, '{"a":1}')
@@ -202,9 +216,9 @@ def test_memory(client):
         assert len(text) < client("MEMORY", "USAGE", "k", "SAMPLES", 0) < 1.5 * len(text)
 
 
-def payload(version, content):
+def payload(version, content, more=b""):
     module = int.from_bytes(base64.urlsafe_b64decode("ReJSON-RLAA="), "big") | version
-    return rdb.seal(b"\x07" + rdb.length(module) + b"\x05" + rdb.length(len(content)) + content + b"\0")
+    return rdb.seal(b"\x07" + rdb.length(module) + b"\x05" + rdb.length(len(content)) + content + more + b"\0")
 
 
 def test_dump_and_restore(client):
@@ -216,7 +230,9 @@ def test_dump_and_restore(client):
                                    (4, cbor, b'[{"\\n":-100},18446744073709551615,1.5,null,[-1,2],[1.5],[0.3,300.25],[0.1]]')]:
         client("RESTORE", "k", 0, payload(version, content), "REPLACE")
         assert client("JSON.GET", "k") == text
-    for version, content in [(3, b"[1"), (5, b"1"), (4, cbor + b"\0"), (4, b"\xa1\x01\x01"), (4, b"\x61\xff"), (4, b"\xf9\x7c\x00"),
+    for index in (b"\x02\x00", b"\x02\x01\x05\x01k\x05\x01i"):
+        assert client("RESTORE", "old", 0, payload(2, b"[2]", index), "REPLACE") == "OK" and client("JSON.GET", "old") == b"[2]"
+    for version, content in [(0, b"1"), (1, b"1"), (2, b"1"), (3, b"[1"), (5, b"1"), (4, cbor + b"\0"), (4, b"\xa1\x01\x01"), (4, b"\x61\xff"), (4, b"\xf9\x7c\x00"),
                              (4, b"\x81" * 129 + b"\0"), (4, b"\x9b" + b"\xff" * 8), *((4, cbor[:n]) for n in range(len(cbor)))]:
         assert client.error("RESTORE", "k", 0, payload(version, content), "REPLACE") == "ERR Bad data format"
     assert client("JSON.ARRLEN", "k") == 8

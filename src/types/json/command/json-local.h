@@ -71,6 +71,8 @@ static inline uint32_t json_nearest_index(int64_t index, int64_t count)
 
 bool json_refuse_arity(struct exec *x);
 void json_request_init(struct request *r, struct exec *x);
+/* Appends if there is memory for it, and else sets r->error. Answers nothing. */
+bool json_append_checked(struct request *r, struct buf *b, const void *bytes, size_t len);
 /* Looks up the key in argument i, whatever its type. */
 void json_look_up(struct request *r, uint32_t i);
 /* The same for a key that must be absent or a document. */

@@ -1,5 +1,7 @@
 /* JSON.SET, JSON.MSET and JSON.MERGE: they write to the matches, or add a member if there are
  * none. */
+#include <stdlib.h>
+
 #include "types/json/command/json-local.h"
 
 enum condition { ALWAYS, IF_ABSENT, IF_PRESENT };
@@ -187,9 +189,10 @@ static void merge_at(struct request *r, struct buf *location, struct json_value 
 	}
 }
 
-/* Like Redis, patches the matches in their own order. An earlier patch may have moved or removed a
- * member on the way, so each is looked up by name again. */
-static void merge_match(struct request *r, struct json_bytes steps, struct json_value patch)
+/* Finds a match again after other writes, which may have moved or removed a member on the way.
+ * Returns its present location, valid until the next call, or NULL if it is gone. */
+static struct buf *relocate(const struct request *r, struct json_bytes steps,
+			    struct json_value *ret)
 {
 	static struct scratch_buf memory;
 	struct buf *location = scratch_buffer(&memory);
@@ -199,10 +202,20 @@ static void merge_match(struct request *r, struct json_bytes steps, struct json_
 						      : json_child_at(at.value, step.index, &at) &&
 								at.name.len == 0;
 		if (!exists)
-			return;
+			return NULL;
 		json_location_push(location, at.index, at.name);
 	}
-	merge_at(r, location, at.value, patch);
+	*ret = at.value;
+	return location;
+}
+
+/* Like Redis, patches the matches in their own order. */
+static void merge_match(struct request *r, struct json_bytes steps, struct json_value patch)
+{
+	struct json_value now;
+	struct buf *location = relocate(r, steps, &now);
+	if (location != NULL)
+		merge_at(r, location, now, patch);
 }
 
 /* ---- commands ---- */
@@ -261,36 +274,143 @@ void run_json_merge(struct exec *x)
 	run_write(x, true);
 }
 
-/* Skips a path that an earlier write to the same key has made unfit. Any other error is a limit,
- * and undoes the command. */
-static void write_triple(struct request *r, uint32_t i)
+/* ---- JSON.MSET ----
+ *
+ * Like Redis, it evaluates all paths before its first write. It then skips a match that an earlier
+ * write has removed, and a new member that an earlier write has added. */
+
+/* A key with its path and value. */
+struct triple {
+	const struct arg *args;
+	uint32_t next; /* index of the next triple with this key; 0: none */
+	bool is_first; /* of those with this key */
+	bool is_root;
+	size_t name_len; /* of a new member; 0: the matches are replaced */
+	/* In a buffer of all triples: that name, then each match's location after its length. */
+	size_t places_at, place_count;
+};
+
+static bool remember_places(struct request *r, const struct write *w, struct triple *t,
+			    struct buf *places)
 {
-	struct exec *x = r->x;
-	const struct arg argv[] = { arg_of_text("json.mset"), x->argv[i], x->argv[i + 1],
-				    x->argv[i + 2] };
-	struct write w = { 0 };
-	if (!prepare(r, i, &w))
-		x->is_aborted = true;
-	else if (w.error == NULL && exec_is_own(x, &r->key))
-		perform(r, &w);
-	else if (w.error == NULL)
-		(void)exec_ship(x, &r->key, COMMAND_json_mset, 4, argv, NULL);
+	t->is_root = w->target == TO_ROOT;
+	t->name_len = w->target == TO_NEW_MEMBER ? w->name.len : 0;
+	t->places_at = places->len;
+	t->place_count = w->target == TO_MATCHES ? r->count : w->target == TO_NEW_MEMBER;
+	bool fits = t->name_len == 0 || json_append_checked(r, places, w->name.ptr, w->name.len);
+	for (size_t i = 0; fits && i < t->place_count; i++) {
+		const struct json_bytes *location = &r->matches[i].location;
+		fits = json_append_checked(r, places, &location->len, sizeof(size_t)) &&
+		       json_append_checked(r, places, location->ptr, location->len);
+	}
+	return fits || json_refuse(r->x, r->error);
+}
+
+static void write_place(struct request *r, struct json_bytes steps, struct json_child child)
+{
+	struct json_value now;
+	struct json_child existing;
+	const struct buf *location = relocate(r, steps, &now);
+	if (location == NULL)
+		return;
+	child.index = json_count(now);
+	if (child.name.len == 0)
+		json_note_change(r, mut_json_set(&r->doc, json_bytes_of(location), child.value));
+	else if (json_kind(now) == JSON_KIND_OBJECT && !json_find(now, child.name, &existing))
+		json_note_change(r, mut_json_add(&r->doc, json_bytes_of(location), &child));
+}
+
+/* The arguments are valid, so an error is a limit. */
+static bool write_triple(struct request *r, const struct triple *t, const struct buf *places)
+{
+	const uint32_t i = (uint32_t)(t->args - r->x->argv);
+	const struct json_bytes name = { places->data + t->places_at, t->name_len };
+	struct json_bytes steps = name;
+	struct json_parsed parsed;
+	if (!json_open_key(r, i) || !json_read_value(r->x, i + 2, &parsed) ||
+	    !json_may_add(r, t->place_count, parsed.value.len, 1))
+		return false;
+	if (t->is_root)
+		json_note_change(r, mut_json_set(&r->doc, JSON_ROOT, parsed.value));
+	for (size_t n = 0; n < t->place_count; n++) {
+		const char *at = steps.ptr + steps.len;
+		memcpy(&steps.len, at, sizeof(size_t));
+		steps.ptr = at + sizeof(size_t);
+		write_place(r, steps, (struct json_child){ .value = parsed.value, .name = name });
+	}
+	json_notify(r);
+	return true;
+}
+
+static int compare_keys(const struct triple *a, const struct triple *b)
+{
+	return json_bytes_compare((struct json_bytes){ (const char *)a->args->ptr, a->args->len },
+				  (struct json_bytes){ (const char *)b->args->ptr, b->args->len });
+}
+
+static int by_key(const void *p, const void *q)
+{
+	const struct triple *a = *(struct triple *const *)p, *b = *(struct triple *const *)q;
+	return compare_keys(a, b) ?: (a > b) - (a < b);
+}
+
+static void link_by_key(struct triple *triples, uint32_t count)
+{
+	static struct scratch memory;
+	struct triple **sorted = scratch_take(&memory, count * sizeof(struct triple *));
+	for (uint32_t i = 0; i < count; i++)
+		sorted[i] = &triples[i];
+	qsort(sorted, count, sizeof(struct triple *), by_key);
+	for (uint32_t i = 0; i < count; i++) {
+		sorted[i]->is_first = i == 0 || compare_keys(sorted[i - 1], sorted[i]) != 0;
+		if (!sorted[i]->is_first)
+			sorted[i - 1]->next = (uint32_t)(sorted[i] - triples);
+	}
+}
+
+/* Another shard gets all triples of a key in one command, so that it evaluates their paths before
+ * it writes too. */
+static void ship_triples(struct exec *x, const struct key *k, const struct triple *triples,
+			 uint32_t first)
+{
+	static struct scratch memory;
+	struct arg *argv = scratch_take(&memory, x->argc * sizeof(*argv));
+	uint32_t argc = 1, i = first;
+	argv[0] = arg_of_text("json.mset");
+	do {
+		memcpy(argv + argc, triples[i].args, 3 * sizeof(*argv));
+		argc += 3;
+		i = triples[i].next;
+	} while (i != 0);
+	(void)exec_ship(x, k, COMMAND_json_mset, argc, argv, NULL);
 }
 
 void run_json_mset(struct exec *x)
 {
+	static struct scratch memory;
+	static struct scratch_buf place_memory;
+	const uint32_t count = x->argc / 3;
 	struct request r;
 	if (x->argc % 3 != 1 && !json_refuse_arity(x))
 		return;
+	struct triple *triples = scratch_take(&memory, count * sizeof(*triples));
+	struct buf *places = scratch_buffer(&place_memory);
 	json_request_init(&r, x);
-	for (uint32_t i = 1; i < x->argc; i += 3) {
+	for (uint32_t i = 0; i < count; i++) {
 		struct write w = { 0 };
-		if (!prepare(&r, i, &w) || (w.error != NULL && !json_refuse(x, w.error)))
+		triples[i] = (struct triple){ .args = &x->argv[1 + 3 * i] };
+		if (!prepare(&r, 1 + 3 * i, &w) || (w.error != NULL && !json_refuse(x, w.error)) ||
+		    !remember_places(&r, &w, &triples[i], places))
 			return;
 	}
-	json_request_init(&r, x);
-	for (uint32_t i = 1; i < x->argc && !x->is_aborted; i += 3)
-		write_triple(&r, i);
+	link_by_key(triples, count);
+	for (uint32_t i = 0; i < count && !x->is_aborted; i++) {
+		exec_key(x, 1 + 3 * i, &r.key);
+		if (!exec_is_own(x, &r.key) && triples[i].is_first)
+			ship_triples(x, &r.key, triples, i);
+		else if (exec_is_own(x, &r.key) && !write_triple(&r, &triples[i], places))
+			x->is_aborted = true;
+	}
 	if (!x->is_aborted)
 		resp_write_ok(x->reply);
 }

@@ -22,7 +22,7 @@ static bool may_allocate(const struct exec *x, uint64_t bytes)
 
 /* ---- matches ---- */
 
-static bool append_checked(struct request *r, struct buf *b, const void *bytes, size_t len)
+bool json_append_checked(struct request *r, struct buf *b, const void *bytes, size_t len)
 {
 	if (len > b->cap - b->len && !may_allocate(r->x, b->cap + len))
 		r->error = ERR_OOM_NODE;
@@ -40,8 +40,9 @@ static bool collect(struct json_selection *s, struct json_value v)
 	s->work -= (int64_t)(sizeof(m) / 2 + location.len + v.len / 4);
 	if (s->location != NULL && r->count > CHANGES_MAX)
 		r->error = ERR_TOO_MANY_CHANGES;
-	return append_checked(r, r->memory, &m, sizeof(m)) &&
-	       append_checked(r, r->locations, location.ptr, location.len) && !r->wants_first_only;
+	return json_append_checked(r, r->memory, &m, sizeof(m)) &&
+	       json_append_checked(r, r->locations, location.ptr, location.len) &&
+	       !r->wants_first_only;
 }
 
 void json_request_init(struct request *r, struct exec *x)
