@@ -32,7 +32,7 @@ static bool give_ziplist(struct taking *t, const struct rdb_string *s)
 	return true;
 }
 
-static bool give_listpack(struct taking *t, const struct rdb_string *s)
+static bool give_listpack(struct taking *t, struct rdb_string *s)
 {
 	struct rdb_listpack lp;
 	const uint8_t *at;
@@ -62,7 +62,7 @@ static bool give_intset(struct taking *t, const struct rdb_string *s)
 }
 
 /* A whole set, hash or sorted set in one listpack. */
-static bool give_compact(struct taking *t, const struct rdb_string *s)
+static bool give_compact(struct taking *t, struct rdb_string *s)
 {
 	const enum rdb_collection what = t->f->collection;
 	const bool has_expiry = t->f->kind == RDB_HASH_LISTPACK_EX;
@@ -106,7 +106,7 @@ static bool get_score(struct taking *t, double *ret)
 }
 
 /* The element in t->at, whose strings have been decoded. */
-static bool give(struct taking *t, uint64_t number, const struct rdb_string s[2])
+static bool give(struct taking *t, uint64_t number, struct rdb_string s[2])
 {
 	struct rdb_element e = {
 		.bytes = s[0].bytes, .len = s[0].len, .value = s[1].bytes, .value_len = s[1].len

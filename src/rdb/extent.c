@@ -82,7 +82,7 @@ bool rdb_file_pass_lens(struct rdb_file *f, unsigned n)
 	return n == 0;
 }
 
-/* ---- arrays ---- */
+/* ---- types that do not exist here ---- */
 
 /* count | 0, or 1 and the insert position | for each element: index | tag | 8 bytes or a string */
 static bool pass_array(struct rdb_file *f)
@@ -100,6 +100,22 @@ static bool pass_array(struct rdb_file *f)
 		if (tag == INTEGER || tag == DOUBLE ? !rdb_file_pass(f, sizeof(uint64_t))
 						    : !rdb_file_pass_string(f))
 			return false;
+	}
+	return true;
+}
+
+/* count | for each path: the path | count | so many fields, each with its value */
+static bool pass_path_hash(struct rdb_file *f)
+{
+	uint64_t paths, fields;
+	if (!rdb_file_len(f, &paths))
+		return false;
+	for (; paths > 0; paths--) {
+		if (!rdb_file_pass_string(f) || !rdb_file_len(f, &fields))
+			return false;
+		for (; fields > 0; fields--)
+			if (!rdb_file_pass_element(f, rdb_form_of(RDB_HASH)))
+				return false;
 	}
 	return true;
 }
@@ -210,7 +226,8 @@ static bool probe_elements(struct rdb_file *f, const struct rdb_form *form)
 static unsigned known_kind(const struct rdb_file *f)
 {
 	const bool is_shared = f->kind < RDB_HASH_VALKEY;
-	if (!is_shared && (f->kind == RDB_HASH_VALKEY) != (f->version == RDB_VERSION_VALKEY))
+	const bool is_of_valkey = f->kind == RDB_HASH_VALKEY || f->kind == RDB_PATH_HASH_VALKEY;
+	if (!is_shared && is_of_valkey != rdb_version_is_of_valkey(f->version))
 		return RDB_KIND__COUNT;
 	return f->kind;
 }
@@ -221,11 +238,18 @@ static bool pass_value(struct rdb_file *f)
 	const struct rdb_form *form = rdb_form_of(kind);
 	switch (kind) {
 	case RDB_ARRAY:
+	case RDB_PATH_HASH_VALKEY:
 		if (rdb_unsupported_type(f->kind, f->version) == NULL)
 			break;
 		f->fit = RDB_VALUE_UNSUPPORTED;
 		f->is_dropping = true;
-		return pass_array(f);
+		return kind == RDB_ARRAY ? pass_array(f) : pass_path_hash(f);
+	case RDB_HASH_TEMPLATE_LISTPACK_REF:
+	case RDB_HASH_TEMPLATE_ARRAY_REF:
+		return rdb_file_template_value(f);
+	case RDB_HASH_TEMPLATE_LISTPACK:
+	case RDB_HASH_TEMPLATE_ARRAY:
+		return rdb_file_fail(f, "a compact hash in the form that only DUMP writes");
 	case RDB_MODULE_2:
 		return pass_module_value(f);
 	default:
@@ -242,10 +266,12 @@ bool rdb_file_value(struct rdb_file *f)
 {
 	f->fit = RDB_VALUE_WHOLE;
 	f->collection = RDB_COLLECTION_NONE;
+	f->value = NULL;
 	if (!pass_value(f))
 		return false;
 	if (f->fit == RDB_VALUE_WHOLE && f->is_dropping)
 		f->fit = RDB_VALUE_TOO_LONG;
-	f->value = input_held(f->in, &f->value_len);
+	if (f->value == NULL)
+		f->value = input_held(f->in, &f->value_len);
 	return true;
 }

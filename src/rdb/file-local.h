@@ -30,6 +30,13 @@ bool rdb_file_pass_module(struct rdb_file *f);
 /* What modules have attached to the next key. */
 bool rdb_file_pass_key_metadata(struct rdb_file *f);
 
+/* Keeps the template that follows RDB_OP_HASH_TEMPLATE. */
+bool rdb_file_note_template(struct rdb_file *f);
+/* For a hash that refers to a template: makes f->kind and f->value those of a payload. */
+bool rdb_file_template_value(struct rdb_file *f);
+/* Does rdb_file_elements() for such a value. */
+bool rdb_file_template_fields(struct rdb_file *f, rdb_element_fn visit, void *arg);
+
 /* How the values of a kind are built: a head, then so many elements. */
 struct rdb_form {
 	enum rdb_collection collection;

@@ -8,6 +8,7 @@
  * What a key has beside its value (expiry, use) stands in operations before it. */
 #include "file-local.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "bulkhead/base/bytes.h"
@@ -21,6 +22,7 @@ enum {
 	NOT_TOLD = -1,
 };
 #define WHOLE_MAX (16ull << 20)
+#define MAGIC_COMPRESSED "VCS"
 
 void rdb_file_init(struct rdb_file *f, struct input *in)
 {
@@ -33,6 +35,8 @@ void rdb_file_fini(struct rdb_file *f)
 {
 	buf_free(&f->name);
 	buf_free(&f->text);
+	buf_free(&f->templates);
+	buf_free(&f->template_names);
 }
 
 bool rdb_file_fail(struct rdb_file *f, const char *why)
@@ -88,6 +92,9 @@ bool rdb_file_open(struct rdb_file *f)
 	const uint8_t *p = rdb_file_take(f, HEAD_BYTES);
 	if (p == NULL)
 		return false;
+	if (memcmp(p, MAGIC_COMPRESSED, strlen(MAGIC_COMPRESSED)) == 0)
+		return rdb_file_fail(f, "Valkey's lz4 and zstd files are not supported: save it "
+					"again with rdbcompression yes");
 	const bool is_valkey = memcmp(p, RDB_MAGIC_VALKEY, strlen(RDB_MAGIC_VALKEY)) == 0;
 	const char *magic = is_valkey ? RDB_MAGIC_VALKEY : RDB_MAGIC_REDIS;
 	if (memcmp(p, magic, strlen(magic)) != 0)
@@ -99,10 +106,14 @@ bool rdb_file_open(struct rdb_file *f)
 		version = 10 * version + (unsigned)(p[i] - '0');
 	}
 	f->version = version;
-	if (is_valkey && version != RDB_VERSION_VALKEY)
-		return rdb_file_fail(f, "unknown RDB version: Valkey is supported up to 9.1");
-	if (!is_valkey && (version < 1 || version > RDB_VERSION_REDIS_MAX))
-		return rdb_file_fail(f, "unknown RDB version: Redis is supported up to 8.8");
+	if (version < 1 || !rdb_version_is_known(version) ||
+	    is_valkey != rdb_version_is_of_valkey(version)) {
+		snprintf(f->error_text, sizeof(f->error_text), "unknown RDB version %u: %s",
+			 version,
+			 is_valkey ? "Valkey is supported up to 9.2"
+				   : "Redis is supported up to 8.10");
+		return rdb_file_fail(f, f->error_text);
+	}
 	rdb_file_release(f);
 	return true;
 }
@@ -165,9 +176,14 @@ static bool note(struct rdb_file *f, unsigned operation)
 		is_good = rdb_file_len(f, &f->db);
 		break;
 	case RDB_OP_KEY_METADATA: /* or RDB_OP_SLOT_IMPORT */
-		f->has_module_metadata = f->version != RDB_VERSION_VALKEY;
+		f->has_module_metadata = !rdb_version_is_of_valkey(f->version);
 		is_good = f->has_module_metadata ? rdb_file_pass_key_metadata(f)
 						 : pass_slot_import(f);
+		break;
+	case RDB_OP_HASH_TEMPLATE:
+		/* Valkey has a command here, but only for replicas that ask for such commands. */
+		is_good = rdb_version_is_of_valkey(f->version) ? rdb_file_fail(f, "unknown opcode")
+							       : rdb_file_note_template(f);
 		break;
 	case RDB_OP_SLOT_INFO:
 		f->has_slots = true;
@@ -225,7 +241,7 @@ enum rdb_item rdb_file_next(struct rdb_file *f)
 		default:
 			break;
 		}
-		if (operation < RDB_OP_KEY_METADATA)
+		if (operation < RDB_OP_HASH_TEMPLATE)
 			return read_key(f, operation);
 		if (!note(f, operation))
 			return RDB_ITEM_BAD;

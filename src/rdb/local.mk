@@ -11,6 +11,7 @@ src_rdb_librdb_a_SOURCES = \
 	src/rdb/module.c \
 	src/rdb/save.c \
 	src/rdb/string.c \
+	src/rdb/template.c \
 	src/rdb/text.c \
 	src/rdb/value.c \
 	src/rdb/ziplist.c

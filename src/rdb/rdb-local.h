@@ -33,18 +33,24 @@ enum rdb_kind {
 	RDB_STREAM_LISTPACKS_3 = 21,
 	/* From here on Valkey and Redis give the numbers different meanings. */
 	RDB_HASH_VALKEY = 22,
+	RDB_PATH_HASH_VALKEY = 23,
 	RDB_HASH_METADATA = 24,
 	RDB_HASH_LISTPACK_EX = 25,
 	RDB_STREAM_LISTPACKS_4 = 26,
 	RDB_STREAM_LISTPACKS_5 = 27,
 	RDB_ARRAY = 28,
+	RDB_HASH_TEMPLATE_LISTPACK = 29, /* for these four, see template.c */
+	RDB_HASH_TEMPLATE_LISTPACK_REF = 30,
+	RDB_HASH_TEMPLATE_ARRAY = 31,
+	RDB_HASH_TEMPLATE_ARRAY_REF = 32,
 	RDB_KIND__COUNT
 };
 
 /* What stands in its place where no key begins. */
 enum rdb_operation {
-	RDB_OP_KEY_METADATA = 243, /* in Redis' files */
-	RDB_OP_SLOT_IMPORT = 243,  /* in Valkey's */
+	RDB_OP_HASH_TEMPLATE = 242, /* in Redis' files */
+	RDB_OP_KEY_METADATA = 243,  /* likewise */
+	RDB_OP_SLOT_IMPORT = 243,   /* in Valkey's */
 	RDB_OP_SLOT_INFO = 244,
 	RDB_OP_LIBRARY = 245,
 	RDB_OP_LIBRARY_BEFORE_7_0 = 246,
@@ -118,9 +124,16 @@ struct rdb_listpack {
 	const uint8_t *at, *end;
 	uint64_t count;
 };
-bool rdb_listpack_open(const struct rdb_string *s, struct rdb_listpack *ret);
+/* May replace the bytes of `s`, which then owns them. */
+bool rdb_listpack_open(struct rdb_string *s, struct rdb_listpack *ret);
 /* The next element, as in a pack; NULL behind the last one. */
 const uint8_t *rdb_listpack_next(struct rdb_listpack *lp);
+
+/* Gets field number n of a hash. False stops the reader. */
+typedef bool (*rdb_field_fn)(void *arg, uint64_t n, const struct rdb_string *name,
+			     const struct rdb_string *value);
+/* Reads a RDB_HASH_TEMPLATE_LISTPACK or RDB_HASH_TEMPLATE_ARRAY. */
+bool rdb_template_read(struct rdb_reader *r, uint8_t kind, rdb_field_fn take, void *arg);
 
 /* The members of an intset that was read as a string. Their order is not checked. */
 struct rdb_intset {

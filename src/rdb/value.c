@@ -28,7 +28,9 @@ const struct rdb_form *rdb_form_of(unsigned kind)
 
 const char *rdb_unsupported_type(uint8_t kind, uint64_t version)
 {
-	return kind == RDB_ARRAY && version == RDB_VERSION_REDIS_MAX ? "array" : NULL;
+	if (rdb_version_is_of_valkey(version))
+		return kind == RDB_PATH_HASH_VALKEY ? "path hash" : NULL;
+	return kind == RDB_ARRAY && version >= RDB_VERSION_ARRAY ? "array" : NULL;
 }
 
 bool rdb_may_take(struct rdb_target *t, uint64_t bytes, uint64_t blocks)

@@ -58,6 +58,8 @@ EXTRA_DIST += \
 	tests/fuzz/corpus/rdb/old_and_new_45 \
 	tests/fuzz/corpus/rdb/packed_3f \
 	tests/fuzz/corpus/rdb/packed_45 \
+	tests/fuzz/corpus/rdb/redis_8_10_3f \
+	tests/fuzz/corpus/rdb/redis_8_10_45 \
 	tests/fuzz/corpus/rdb/redis_8_3f \
 	tests/fuzz/corpus/rdb/redis_8_45 \
 	tests/fuzz/corpus/rdb/stream_3f \

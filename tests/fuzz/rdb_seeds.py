@@ -60,6 +60,13 @@ def of_redis_8():
     return b"REDIS0014" + array + b"\xf3\x01meta\x02\x05\x00" + stream + b"\xff" + bytes(8)
 
 
+def of_redis_8_10():
+    """Two templates, and a compact hash of each form."""
+    templates = b"\xf2\x07\x02\x01a\x01b" + b"\xf2\x03\x01\x01c"
+    packed = b"\x1e\x01p" + rdb.text(b"\x0f\0\0\0\x03\0" + b"\x07\x01" + b"\x01\x01" + b"\x82xy\x03" + b"\xff")
+    return b"REDIS0015" + templates + packed + b"\x20\x01q\x03" + rdb.text(b"v" * 60) + b"\xff" + bytes(8)
+
+
 def main():
     seeds = {
         "packed": of_redis(COLLECTIONS + OTHERS, maxmemory_policy="allkeys-lfu"),
@@ -67,6 +74,7 @@ def main():
         "stream": of_redis(STREAM),
         "old_and_new": by_hand(),
         "redis_8": of_redis_8(),
+        "redis_8_10": of_redis_8_10(),
         "indexes": b"REDIS0012" + module_data(23, sample(23)) + module_data(27, sample(27)) + b"\xff" + bytes(8),
         "valkey_9": b"VALKEY080\xf3\x01j\x01\x00\x09" + b"\x16\x01h\x04" + (b"\x01f\x01v" + b"\xff" * 8) * 4 + b"\xff" + bytes(8),
     }

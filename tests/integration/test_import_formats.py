@@ -244,6 +244,22 @@ def test_unsupported_types_are_named(big_node, launch):
         ours("RESTORE", "k", 0, wire("DUMP", "arr"))
 
 
+def test_elements_with_the_short_foot_of_redis_8_8(big_node, launch):
+    """An element of 16,383 or 2,097,151 bytes, with its head, ends differently in a listpack of Redis 8.8.0."""
+    redis = launch("redis-8.8", rdbcompression="no", hash_max_listpack_value=1 << 22, zset_max_listpack_value=1 << 22,
+                   set_max_listpack_value=1 << 22, list_max_listpack_size=-5)
+    wire, short, long = redis.wire(), b"x" * 16378, b"y" * 2097146
+    wire("RPUSH", "list", short, "between", short)
+    wire("HSET", "hash", short, long, "last", short)
+    wire("SADD", "set", short, "last")
+    wire("ZADD", "zset", 1, short)
+    wire("XADD", "stream", "1-1", "a", short, "b", long)
+    assert all(short + b"\x7f\xff" in wire("DUMP", name) for name in wire("KEYS", "*"))
+    wire("SAVE")
+    import_ok(big_node, redis.directory / "dump.rdb")
+    assert everything(big_node, [0]) == everything(redis, [0])
+
+
 def test_numbers_that_the_products_use_differently(big_node, tmp_path):
     (tmp_path / "f").write_bytes(rdb_file(b"\xf3\x01meta\x02\x05\x00", key(b"a"), key(b"b", b"\x16\x00"), version=14))
     code, _, err = ctl(big_node, tmp_path / "f")

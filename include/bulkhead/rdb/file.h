@@ -60,9 +60,12 @@ struct rdb_file {
 	uint64_t db; /* of the keys that come now */
 	uint64_t crc;
 	const char *error;
-	uint64_t error_at; /* an offset in the input */
-	bool is_in_value;  /* the error concerns the key in `name`, of `kind` */
-	bool has_slots;    /* it was written by a node of a cluster */
+	uint64_t error_at;                    /* an offset in the input */
+	bool is_in_value;                     /* the error concerns the key in `name`, of `kind` */
+	bool has_slots;                       /* it was written by a node of a cluster */
+	struct buf templates, template_names; /* see template.c */
+	bool are_templates_sorted;
+	char error_text[80]; /* for an error with a number */
 	/* the item */
 	struct buf name; /* the key's */
 	struct buf text;

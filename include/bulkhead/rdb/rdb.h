@@ -1,6 +1,6 @@
 /* Values in the encoding of Redis' RDB files, as in the payloads of DUMP and RESTORE: a byte for
- * the kind, then the value. What Redis 7.0 writes is written; what Redis up to 8.8 and Valkey up to
- * 9.1 write is read (ADR 46).
+ * the kind, then the value. What Redis 7.0 writes is written; what Redis up to 8.10 and Valkey up
+ * to 9.2 write is read (ADR 46).
  *
  * Worker only. Reading judges everything: payloads come from clients, and a checksum proves nothing
  * about intentions.
@@ -18,13 +18,21 @@ enum {
 	RDB_VERSION_WRITTEN = 10,   /* Redis 7.0 */
 	RDB_VERSION_FIELD_TTL = 12, /* Redis 7.4 */
 	RDB_VERSION_IDMP = 13,      /* Redis 8.6 */
-	RDB_VERSION_REDIS_MAX = 14, /* Redis 8.8 */
-	RDB_VERSION_VALKEY = 80,    /* Valkey 9; it shares the versions up to 11 with Redis */
+	RDB_VERSION_ARRAY = 14,     /* Redis 8.8 */
+	RDB_VERSION_TEMPLATES = 15, /* Redis 8.10 */
+	RDB_VERSION_REDIS_MAX = RDB_VERSION_TEMPLATES,
+	RDB_VERSION_VALKEY = 80,     /* Valkey 9; it shares the versions up to 11 with Redis */
+	RDB_VERSION_VALKEY_MAX = 81, /* Valkey 9.2 */
 };
+
+static inline bool rdb_version_is_of_valkey(uint64_t version)
+{
+	return version >= RDB_VERSION_VALKEY && version <= RDB_VERSION_VALKEY_MAX;
+}
 
 static inline bool rdb_version_is_known(uint64_t version)
 {
-	return version <= RDB_VERSION_REDIS_MAX || version == RDB_VERSION_VALKEY;
+	return version <= RDB_VERSION_REDIS_MAX || rdb_version_is_of_valkey(version);
 }
 
 /* Returns the name of the type that this kind is in that version if it does not exist here, else

@@ -95,13 +95,15 @@ static bool read_options(struct exec *x, struct restore *r)
 	return true;
 }
 
+/* Redis 8.10 logs and replicates a compact hash as a RESTORE whose checksum is 0, for none. */
 static bool footer_is_right(const uint8_t *p, uint64_t n)
 {
 	if (n < FOOTER_BYTES)
 		return false;
-	const uint8_t *crc = p + n - sizeof(uint64_t);
-	return rdb_version_is_known(get_le(p + n - FOOTER_BYTES, FOOTER_VERSION_BYTES)) &&
-	       get_le(crc, sizeof(uint64_t)) == crc64_jones(0, p, n - sizeof(uint64_t));
+	const uint64_t version = get_le(p + n - FOOTER_BYTES, FOOTER_VERSION_BYTES);
+	const uint64_t crc = get_le(p + n - sizeof(crc), sizeof(crc));
+	return rdb_version_is_known(version) && ((crc == 0 && version == RDB_VERSION_TEMPLATES) ||
+						 crc == crc64_jones(0, p, n - sizeof(crc)));
 }
 
 /* For a payload whose footer is right. Answers an error if not. */

@@ -47,7 +47,7 @@ enum {
 
 /* Valkey sends its own RDB format only to replicas that announce such a version, and cannot send
  * field TTLs in any other. */
-#define VALKEY_VERSION "9.1.0"
+#define VALKEY_VERSION "9.2.0"
 
 enum phase {
 	PHASE_GREETING,

@@ -8,8 +8,9 @@
  *   24   earliest expiry (8), number of fields, then of each: its expiry less the earliest plus
  *        one, or 0 for none, as a length; field; value
  *   25   earliest expiry (8), a string with a listpack: field, value, expiry or 0, …
+ *   29, 31  the compact hashes of Redis 8.10 (rdb/template.c)
  *
- * The last three are for hashes with fields that expire: 22 of Valkey 9, the others of Redis 7.4.
+ * 22 to 25 are for hashes with fields that expire: 22 of Valkey 9, the others of Redis 7.4.
  */
 #include "type.h"
 #include "types/hash/store/mutate_hash.h"
@@ -166,7 +167,7 @@ static bool next_expiry(struct rdb_listpack *lp, uint64_t *ret)
 	return v.bytes == NULL && v.number >= 0;
 }
 
-static bool read_listpack(struct rdb_target *t, const struct rdb_string *s, unsigned width)
+static bool read_listpack(struct rdb_target *t, struct rdb_string *s, unsigned width)
 {
 	struct rdb_listpack lp;
 	struct rdb_string field, value;
@@ -221,8 +222,16 @@ static bool read_packed(struct rdb_target *t, uint8_t kind, struct rdb_reader *r
 	return is_good;
 }
 
+static bool add_field(void *target, uint64_t n, const struct rdb_string *field,
+		      const struct rdb_string *value)
+{
+	return add(target, n, field, value, 0);
+}
+
 static bool rdb_read_hash(struct rdb_target *t, uint8_t kind, struct rdb_reader *r)
 {
+	if (kind == RDB_HASH_TEMPLATE_LISTPACK || kind == RDB_HASH_TEMPLATE_ARRAY)
+		return rdb_template_read(r, kind, add_field, t);
 	if (kind == RDB_HASH || kind == RDB_HASH_METADATA || kind == RDB_HASH_VALKEY)
 		return read_fields(t, r, kind);
 	return read_packed(t, kind, r);
@@ -261,6 +270,8 @@ static const struct rdb_form forms[RDB_KIND__COUNT] = {
 	[RDB_HASH_METADATA] = { FORM_MANY(RDB_COLLECTION_HASH, 2), .numbers = 1,
 				.head = RDB_TIME_BYTES },
 	[RDB_HASH_LISTPACK_EX] = { FORM_PACKED(RDB_COLLECTION_HASH), .head = RDB_TIME_BYTES },
+	[RDB_HASH_TEMPLATE_LISTPACK] = { .is_known = true, .take = rdb_file_template_fields },
+	[RDB_HASH_TEMPLATE_ARRAY] = { .is_known = true, .take = rdb_file_template_fields },
 };
 
 const struct rdb_type hash_rdb = {

@@ -66,7 +66,7 @@ static bool push_ziplist(struct reading *rd, const struct rdb_string *s)
 	return is_good;
 }
 
-static bool push_listpack(struct reading *rd, const struct rdb_string *s)
+static bool push_listpack(struct reading *rd, struct rdb_string *s)
 {
 	struct rdb_listpack lp;
 	const uint8_t *at;

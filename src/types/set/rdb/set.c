@@ -143,7 +143,7 @@ static bool add_integers(struct reading *rd, const struct rdb_string *s)
 	return true;
 }
 
-static bool add_listpack(struct reading *rd, const struct rdb_string *s)
+static bool add_listpack(struct reading *rd, struct rdb_string *s)
 {
 	struct rdb_listpack lp;
 	char digits[NUM_I64_MAX];

@@ -86,18 +86,6 @@ static bool take_number(struct elements *e, int64_t *ret)
 	return v.bytes == NULL;
 }
 
-/* Checks the frame of the listpack in the n bytes at p. */
-static bool open_listpack(const uint8_t *p, uint64_t n, struct elements *ret)
-{
-	if (n < STREAM_LISTPACK_HEAD + 1 || n > PACK_BYTES_MAX || p[n - 1] != STREAM_LISTPACK_END)
-		return false;
-	uint64_t bytes = p[0] | (uint64_t)p[1] << 8 | (uint64_t)p[2] << 16 | (uint64_t)p[3] << 24;
-	uint64_t count = p[4] | (uint64_t)p[5] << 8;
-	ret->p = p + STREAM_LISTPACK_HEAD;
-	return bytes == n && pack_check(ret->p, n - STREAM_LISTPACK_HEAD - 1, &ret->left) &&
-	       (count == UINT16_MAX || count == ret->left);
-}
-
 struct node_walk {
 	struct buf *elements; /* of one entry */
 	rdb_stream_entry_fn take;
@@ -149,15 +137,13 @@ static bool read_entry(struct node_walk *b, struct elements *e, struct stream_id
 	return b->take(b->arg, id, &f);
 }
 
-bool rdb_stream_node_each(struct stream_id first, const uint8_t *p, uint64_t n, struct buf *scratch,
-			  rdb_stream_entry_fn fn, void *arg)
+static bool walk_node(struct node_walk walk, struct stream_id first, struct elements e)
 {
-	struct node_walk walk = { .elements = scratch, .take = fn, .arg = arg };
-	struct elements e, names;
+	struct elements names;
 	int64_t live, dead, fields, zero;
 	const uint8_t *unused;
-	if (!open_listpack(p, n, &e) || !take_number(&e, &live) || !take_number(&e, &dead) ||
-	    !take_number(&e, &fields) || fields < 0 || (uint64_t)fields > e.left)
+	if (!take_number(&e, &live) || !take_number(&e, &dead) || !take_number(&e, &fields) ||
+	    fields < 0 || (uint64_t)fields > e.left)
 		return false;
 	names = (struct elements){ e.p, (uint64_t)fields };
 	for (int64_t i = 0; i < fields; i++)
@@ -168,6 +154,18 @@ bool rdb_stream_node_each(struct stream_id first, const uint8_t *p, uint64_t n, 
 		if (!read_entry(&walk, &e, first, names))
 			return false;
 	return live >= 0 && walk.live == (uint64_t)live;
+}
+
+bool rdb_stream_node_each(struct stream_id first, const uint8_t *p, uint64_t n, struct buf *scratch,
+			  rdb_stream_entry_fn fn, void *arg)
+{
+	const struct node_walk walk = { .elements = scratch, .take = fn, .arg = arg };
+	struct rdb_string node = { .bytes = p, .len = n };
+	struct rdb_listpack lp;
+	const bool is_good = rdb_listpack_open(&node, &lp) &&
+			     walk_node(walk, first, (struct elements){ lp.at, lp.count });
+	rdb_string_fini(&node);
+	return is_good;
 }
 
 static bool append(void *arg, struct stream_id id, const struct stream_fields *f)

@@ -146,7 +146,7 @@ static bool get_elements(struct members *m, struct rdb_listpack *lp)
 	return true;
 }
 
-static bool read_listpack(struct rdb_target *t, const struct rdb_string *s)
+static bool read_listpack(struct rdb_target *t, struct rdb_string *s)
 {
 	struct members m;
 	struct rdb_listpack lp;
