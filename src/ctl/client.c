@@ -117,6 +117,15 @@ static bool is_about_swapdb(const struct client_request *r, const char *error, s
 		strncasecmp(r->name, "SWAPDB ", len) == 0);
 }
 
+/* Returns true for an error after which the data is as on the source. RedisBloom logs and
+ * replicates a command even if it has answered one of the last two. */
+static bool is_outcome(const char *error, size_t n)
+{
+	return begins_with(error, n, "Alias does not exist") || /* allowed by FT._ALIASDELIFX */
+	       begins_with(error, n, "ERR non scaling filter is full") ||
+	       begins_with(error, n, "CMS: INCRBY overflow");
+}
+
 /* The n bytes of an error, without its '-' and its end. */
 static void take_error(struct client *c, const struct client_request *r, const char *error,
 		       size_t n)
@@ -134,12 +143,11 @@ static void take_error(struct client *c, const struct client_request *r, const c
 	}
 	if (r->about == ABOUT_NOTHING || r->about == ABOUT_ATTEMPT)
 		return;
-	/* The source has sent FT._ALIASDELIFX, which allows this outcome. */
-	if (begins_with(error, n, "Alias does not exist"))
+	if (is_outcome(error, n))
 		return;
 	c->refused_keys += r->about == ABOUT_KEY;
 	describe(what, sizeof(what), r);
-	if (n >= strlen(KEY_EXISTS) && memcmp(error, KEY_EXISTS, strlen(KEY_EXISTS)) == 0)
+	if (begins_with(error, n, KEY_EXISTS))
 		snprintf(why, sizeof(why), "the key exists already (--replace overwrites)");
 	else
 		snprintf(why, sizeof(why), "%.*s", (int)n, error);

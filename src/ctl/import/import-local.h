@@ -221,6 +221,13 @@ static inline bool import_is_arg(const struct import_request *c, unsigned i, con
 	       strncasecmp(c->bytes + c->arg[i].at, word, c->arg[i].len) == 0;
 }
 
+struct arg;
+/* Returns the arguments after the command's name, for mem_free(). The request is valid RESP. */
+struct arg *import_split_request(const struct import_request *c);
+/* Writes a command; client_sent() must follow. */
+void import_write_command(struct import *im, const char *name, const struct arg *args,
+			  uint32_t count);
+
 /* Both hold the search indexes in the file's current item, and report those that are
  * unsupported. */
 void import_indexes_fact(struct import *im, const struct rdb_file *f);
@@ -228,7 +235,7 @@ void import_indexes_module(struct import *im, const struct rdb_file *f);
 void import_indexes_create(struct import *im);
 void import_indexes_discard(struct import *im);
 
-enum import_rewrite { IMPORT_REWRITE_NONE, IMPORT_REWRITE_WRITTEN, IMPORT_REWRITE_LOST };
+enum import_rewrite { IMPORT_REWRITE_NONE, IMPORT_REWRITE_WRITTEN, IMPORT_REWRITE_OMITTED };
 
 /* Writes the public form of an internal command such as FT._CREATEIFNX, or reports its loss. */
 enum import_rewrite import_indexes_rewrite(struct import *im, const struct import_request *c);

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <sysexits.h>
 
+#include "bulkhead/base/mem.h"
 #include "bulkhead/base/num.h"
 #include "bulkhead/command/table.h"
 #include "bulkhead/resp/writer.h"
@@ -133,12 +134,34 @@ static bool is_supported(const struct import_request *c)
 	return command_find(1, &name, &unused) != NULL;
 }
 
+/* RedisBloom applies the pairs of a TOPK.INCRBY up to the first bad increment, and logs all of
+ * them. This server would refuse the whole command, so only the applied pairs are written. */
+static enum import_rewrite rewrite_topk_incrby(struct import *im, const struct import_request *c)
+{
+	enum { AMOUNT_MAX = 100000 };
+	struct arg *args = import_split_request(c);
+	uint32_t count = 1; /* the key */
+	int64_t amount;
+
+	while (count + 2 < c->argc &&
+	       num_parse_i64((const char *)args[count + 1].ptr, args[count + 1].len, &amount) &&
+	       amount >= 0 && amount <= AMOUNT_MAX)
+		count += 2;
+	if (count > 1)
+		import_write_command(im, "TOPK.INCRBY", args, count);
+	mem_free(args);
+	return count > 1 ? IMPORT_REWRITE_WRITTEN : IMPORT_REWRITE_OMITTED;
+}
+
 static void send_command(struct import *im, const struct import_request *c, uint64_t position)
 {
 	char name[CLIENT_NAME_BYTES];
-	const enum import_rewrite rewrite = import_indexes_rewrite(im, c);
+	const enum import_rewrite rewrite =
+		import_is_arg(c, 0, "TOPK.INCRBY") && c->argc >= 4 && c->argc % 2 == 0
+			? rewrite_topk_incrby(im, c)
+			: import_indexes_rewrite(im, c);
 
-	if (rewrite == IMPORT_REWRITE_LOST)
+	if (rewrite == IMPORT_REWRITE_OMITTED)
 		return;
 	/* Not sent, because it would abort the transaction around it. */
 	if (rewrite == IMPORT_REWRITE_NONE && !is_supported(c)) {

@@ -32,7 +32,7 @@ static bool wants_indexes(const struct import *im)
 	return im->only_db == IMPORT_DB_ALL || im->only_db == 0;
 }
 
-static void write_command(struct import *im, const char *name, const struct arg *args,
+void import_write_command(struct import *im, const char *name, const struct arg *args,
 			  uint32_t count)
 {
 	resp_write_array_head(&im->server->out, 1 + (size_t)count);
@@ -141,7 +141,7 @@ static bool await_reply(struct client *c, struct search_error *error)
 static bool call(struct import *im, const char *name, const struct arg *args, uint32_t count,
 		 struct search_error *error)
 {
-	write_command(im, name, args, count);
+	import_write_command(im, name, args, count);
 	return await_reply(im->server, error);
 }
 
@@ -221,8 +221,7 @@ static const struct command *public_command(const struct import_request *c)
 	return cmd != NULL && (cmd->traits & TRAIT_DEFINES) ? cmd : NULL;
 }
 
-/* Returns the arguments after the command's name, for mem_free(). The request is valid RESP. */
-static struct arg *split_request(const struct import_request *c)
+struct arg *import_split_request(const struct import_request *c)
 {
 	struct arg *args = mem_calloc(c->argc - 1, sizeof(*args));
 	size_t at = c->arg[0].at + c->arg[0].len + 2;
@@ -257,7 +256,7 @@ enum import_rewrite import_indexes_rewrite(struct import *im, const struct impor
 
 	if (cmd == NULL || c->argc < 2)
 		return IMPORT_REWRITE_NONE;
-	struct arg *args = split_request(c);
+	struct arg *args = import_split_request(c);
 	const uint32_t count = (uint32_t)c->argc - 1;
 	const bool creates = cmd->id == COMMAND_ft_create;
 	const bool drops = cmd->id == COMMAND_ft_dropindex || cmd->id == COMMAND_ft_drop;
@@ -265,11 +264,11 @@ enum import_rewrite import_indexes_rewrite(struct import *im, const struct impor
 
 	/* If documents go with the index, the source sends their deletions too. */
 	if (drops && import_is_arg(c, 2, "_FORCEKEEPDOCS"))
-		write_command(im, "FT.DROPINDEX", args, 1);
+		import_write_command(im, "FT.DROPINDEX", args, 1);
 	else if (!creates)
-		write_command(im, cmd->name, args, count);
+		import_write_command(im, cmd->name, args, count);
 	else if (is_good)
 		write_create(im, im->replaces ? "_REPLACE" : "_IFNX", args, count);
 	mem_free(args);
-	return is_good ? IMPORT_REWRITE_WRITTEN : IMPORT_REWRITE_LOST;
+	return is_good ? IMPORT_REWRITE_WRITTEN : IMPORT_REWRITE_OMITTED;
 }

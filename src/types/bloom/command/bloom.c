@@ -126,19 +126,19 @@ void run_bf_madd(struct exec *x)
 /* Leaves *i at the option's last argument. */
 static bool parse_insert_option(struct exec *x, uint32_t *i, struct parameters *p)
 {
-	const struct arg *word = &x->argv[*i];
-	if (exec_arg_is(word, "error"))
+	const int initial = filter_letter(x, *i, 0);
+	if (initial == 'e' && filter_letter(x, *i, 1) == 'r')
 		return filter_require_arity(x, ++*i < x->argc) &&
 		       filter_parse_fraction(x, *i, "Bad error rate", &p->error);
-	if (exec_arg_is(word, "capacity"))
+	if (initial == 'c')
 		return filter_require_arity(x, ++*i < x->argc) &&
 		       exec_i64_within(x, *i, 1, FILTER_CAPACITY_MAX, "Bad capacity", &p->capacity);
-	if (exec_arg_is(word, "expansion"))
+	if (initial == 'e')
 		return filter_require_arity(x, ++*i < x->argc) &&
 		       exec_i64_within(x, *i, 0, EXPANSION_MAX, "Bad expansion", &p->expansion);
-	if (exec_arg_is(word, "nocreate"))
+	if (initial == 'n' && filter_letter(x, *i, 2) == 'c')
 		p->must_exist = true;
-	else if (exec_arg_is(word, "nonscaling"))
+	else if (initial == 'n')
 		p->is_nonscaling = true;
 	else
 		return filter_require(x, false, ERR_FILTER_OPTION);
@@ -149,7 +149,7 @@ void run_bf_insert(struct exec *x)
 {
 	struct parameters p = defaults_of(x);
 	uint32_t i = 2;
-	for (; i < x->argc && !exec_arg_is(&x->argv[i], "items"); i++) {
+	for (; i < x->argc && filter_letter(x, i, 0) != 'i'; i++) {
 		if (!parse_insert_option(x, &i, &p))
 			return;
 	}

@@ -121,11 +121,11 @@ void run_cf_addnx(struct exec *x)
 /* Leaves *i at the option's last argument. */
 static bool parse_insert_option(struct exec *x, uint32_t *i, struct parameters *p)
 {
-	if (exec_arg_is(&x->argv[*i], "nocreate")) {
+	if (filter_letter(x, *i, 0) == 'n') {
 		p->must_exist = true;
 		return true;
 	}
-	return filter_require(x, exec_arg_is(&x->argv[*i], "capacity"), ERR_FILTER_OPTION) &&
+	return filter_require(x, filter_letter(x, *i, 0) == 'c', ERR_FILTER_OPTION) &&
 	       filter_require_arity(x, ++*i < x->argc) &&
 	       exec_i64(x, *i, "Bad capacity", &p->capacity) &&
 	       filter_require(x,
@@ -139,7 +139,7 @@ static void insert(struct exec *x, bool if_absent)
 	struct parameters p = defaults_of(x);
 	struct filter_change c;
 	uint32_t i = 2;
-	for (; i < x->argc && !exec_arg_is(&x->argv[i], "items"); i++) {
+	for (; i < x->argc && filter_letter(x, i, 0) != 'i'; i++) {
 		if (!parse_insert_option(x, &i, &p))
 			return;
 	}

@@ -1,5 +1,7 @@
 #include "types/filter/command/filter_command.h"
 
+#include <ctype.h>
+
 #include "bulkhead/store/replicated.h"
 
 enum { CHUNK_BYTES_MAX = 16 << 20 };
@@ -18,6 +20,11 @@ uint32_t filter_find_option(const struct exec *x, uint32_t first, const char *wo
 			return i;
 	}
 	return 0;
+}
+
+int filter_letter(const struct exec *x, uint32_t i, uint32_t position)
+{
+	return position < x->argv[i].len ? tolower(x->argv[i].ptr[position]) : 0;
 }
 
 bool filter_parse_fraction(struct exec *x, uint32_t i, const char *error, double *ret)

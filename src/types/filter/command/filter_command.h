@@ -26,6 +26,9 @@ bool filter_require_arity(struct exec *x, bool condition);
 
 /* Returns the position of the word among the arguments from `first` on, or 0. */
 uint32_t filter_find_option(const struct exec *x, uint32_t first, const char *word);
+/* Returns a letter of argument i in lower case, or 0 if it is shorter. Redis tells the options of
+ * BF.INSERT and CF.INSERT apart by as few letters as possible, and logs them as they were sent. */
+int filter_letter(const struct exec *x, uint32_t i, uint32_t position);
 /* Reads a number in (0, 1). */
 bool filter_parse_fraction(struct exec *x, uint32_t i, const char *error, double *ret);
 
