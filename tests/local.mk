@@ -439,6 +439,22 @@ include tests/simulator/local.mk
 EXTRA_DIST += \
 	tests/fixtures/config/README.md \
 	tests/fixtures/config/sites.json.gz \
+	tests/fixtures/programs/README.md \
+	tests/fixtures/programs/redis-8.10.aof.gz \
+	tests/fixtures/programs/redis-8.10.payloads.gz \
+	tests/fixtures/programs/redis-8.10.psync.gz \
+	tests/fixtures/programs/redis-8.10.rdb.gz \
+	tests/fixtures/programs/redis-8.10.replies.gz \
+	tests/fixtures/programs/redisbloom-8.10.aof.gz \
+	tests/fixtures/programs/redisbloom-8.10.psync.gz \
+	tests/fixtures/programs/redisbloom-8.10.replies.gz \
+	tests/fixtures/programs/rejson-1.0.payloads.gz \
+	tests/fixtures/programs/rejson-1.0.rdb.gz \
+	tests/fixtures/programs/rejson-1.0.replies.gz \
+	tests/fixtures/programs/valkey-9.2-lz4.rdb.gz \
+	tests/fixtures/programs/valkey-9.2.payloads.gz \
+	tests/fixtures/programs/valkey-9.2.rdb.gz \
+	tests/fixtures/programs/valkey-9.2.replies.gz \
 	tests/fixtures/redis8/README.md \
 	tests/fixtures/redis8/after.txt \
 	tests/fixtures/redis8/appendonlydir/appendonly.aof.2.base.rdb \
@@ -583,6 +599,7 @@ EXTRA_DIST += \
 	tests/integration/test_import.py \
 	tests/integration/test_import_tls.py \
 	tests/integration/test_import_formats.py \
+	tests/integration/test_import_recorded.py \
 	tests/integration/test_import_safety.py \
 	tests/integration/test_info_fields.py \
 	tests/integration/test_keyspace_events.py \

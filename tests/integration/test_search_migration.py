@@ -1,10 +1,7 @@
 """The definitions of search indexes on their way from and to Redis."""
-import contextlib
 import pathlib
 import shutil
-import socket
 import subprocess
-import threading
 
 import pytest
 
@@ -14,7 +11,7 @@ import rdb_indexes
 from rdb_indexes import SAMPLE_COMMANDS, STORES_ALL, field, index, module_data, sample
 from support.exports import ctl as run_export, load
 from support.feed import RawReplica, await_caught_up, call, problems
-from support.imports import ctl as run_import, import_ok, key, rdb_file
+from support.imports import ctl as run_import, fake_master, import_ok, key, rdb_file
 from wire import encode
 
 PRODUCT = key(b"p:1", b"\x04\x02" + b"".join(map(rdb.text, [b"title", b"Hut", b"price", b"5"])))
@@ -156,25 +153,6 @@ def test_an_unsupported_index_in_the_dump_stops_the_start(start):
     node.launch()
     assert node.process.wait(60) == 78 and "search index shapes: Unsupported" in node.log()
     assert dump.read_bytes() == data
-
-
-@contextlib.contextmanager
-def fake_master(stream):
-    """Answers PSYNC with the stream. Yields its port."""
-    replies = {b"PING": b"+PONG\r\n", b"INFO": b"$0\r\n\r\n", b"PSYNC": stream, b"ACK": b""}
-
-    def serve():
-        with contextlib.suppress(OSError), listener.accept()[0] as peer:
-            threading.Thread(target=serve, daemon=True).start()
-            while request := peer.recv(4096):
-                peer.sendall(next((reply for word, reply in replies.items() if word in request), b"+OK\r\n"))
-
-    with socket.create_server(("127.0.0.1", 0)) as listener:
-        threading.Thread(target=serve, daemon=True).start()
-        try:
-            yield listener.getsockname()[1]
-        finally:
-            listener.shutdown(socket.SHUT_RDWR)
 
 
 def run_lines(node, name):

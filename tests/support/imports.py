@@ -188,6 +188,25 @@ def fake_source(data):
         yield f"redis://127.0.0.1:{listener.getsockname()[1]}"
 
 
+@contextlib.contextmanager
+def fake_master(stream):
+    """Answers PSYNC with the stream. Yields its port."""
+    replies = {b"PING": b"+PONG\r\n", b"INFO": b"$0\r\n\r\n", b"PSYNC": stream, b"ACK": b""}
+
+    def serve():
+        with contextlib.suppress(OSError), listener.accept()[0] as peer:
+            threading.Thread(target=serve, daemon=True).start()
+            while request := peer.recv(4096):
+                peer.sendall(next((reply for word, reply in replies.items() if word in request), b"+OK\r\n"))
+
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        threading.Thread(target=serve, daemon=True).start()
+        try:
+            yield listener.getsockname()[1]
+        finally:
+            listener.shutdown(socket.SHUT_RDWR)
+
+
 @functools.cache
 def program_of(product):
     if product not in VERSIONS:
