@@ -926,6 +926,7 @@ EXTRA_DIST += \
 	tests/process/test_settings_variables.py \
 	tests/process/test_redis_files.py \
 	tests/process/test_restart.py \
+	tests/process/test_restore_keys.py \
 	tests/process/test_early_watch.py \
 	tests/process/test_runs.py \
 	tests/process/test_s3_credentials.py \

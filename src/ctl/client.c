@@ -59,13 +59,18 @@ static void fail_errno(struct client *c)
 
 /* ---- replies ---- */
 
+static bool is_about_key(const struct client_request *r)
+{
+	return r->about == ABOUT_KEY || r->about == ABOUT_KEY_IF_ABSENT;
+}
+
 static void describe(char *out, size_t size, const struct client_request *r)
 {
 	char name[4 * CLIENT_NAME_BYTES + 8];
 	size_t known = r->name_len < CLIENT_NAME_BYTES ? r->name_len : CLIENT_NAME_BYTES;
 
 	losses_quote(name, sizeof(name), r->name, known, CLIENT_NAME_BYTES);
-	if (r->about == ABOUT_KEY)
+	if (is_about_key(r))
 		snprintf(out, size, "key %s%s in database %u", name,
 			 known < r->name_len ? "..." : "", r->db);
 	else if (r->about == ABOUT_LIBRARY)
@@ -145,7 +150,11 @@ static void take_error(struct client *c, const struct client_request *r, const c
 		return;
 	if (is_outcome(error, n))
 		return;
-	c->refused_keys += r->about == ABOUT_KEY;
+	c->refused_keys += is_about_key(r);
+	if (c->keeps_keys && begins_with(error, n, KEY_EXISTS)) {
+		c->kept_keys++;
+		return;
+	}
 	describe(what, sizeof(what), r);
 	if (begins_with(error, n, KEY_EXISTS))
 		snprintf(why, sizeof(why), "the key exists already (--replace overwrites)");
@@ -170,7 +179,8 @@ static void take_reply(struct client *c, const struct client_request *r, const c
 	}
 	if (r->about == ABOUT_ATTEMPT)
 		*r->is_refused = p[0] == '-' || (p[0] == ':' && p[1] == '0');
-	if (r->about == ABOUT_KEY && p[0] == '$' && p[1] == '-') /* of SET with NX */
+	if ((r->about == ABOUT_KEY && begins_with(p, n, "$-")) || /* of SET with NX */
+	    (r->about == ABOUT_KEY_IF_ABSENT && begins_with(p, n, ":0")))
 		take_error(c, r, KEY_EXISTS, strlen(KEY_EXISTS));
 	if (p[0] == '-')
 		take_error(c, r, p + 1, n - 3);

@@ -25,7 +25,8 @@ enum {
 /* What a request is about, for when it fails. */
 enum client_about {
 	ABOUT_KEY,
-	ABOUT_COMMAND, /* of the name */
+	ABOUT_KEY_IF_ABSENT, /* the same, and the reply 0 says that the key exists */
+	ABOUT_COMMAND,       /* of the name */
 	ABOUT_LIBRARY,
 	ABOUT_NOTHING,   /* it does not fail, or it does not matter */
 	ABOUT_ATTEMPT,   /* see client_sent_attempt() */
@@ -70,6 +71,8 @@ struct client {
 	uint64_t sent, answered; /* requests */
 	uint64_t applied;        /* position of the last one that was answered */
 	uint64_t refused_keys;
+	uint64_t kept_keys;     /* of those, because they exist; only with `keeps_keys` */
+	bool keeps_keys;        /* a key that exists is no loss */
 	uint64_t taken_bytes;   /* from `out`, or past it */
 	uint64_t request_bytes; /* of all complete requests */
 	int timeout_ms;         /* for any progress; -1: none */

@@ -2,6 +2,8 @@
 #ifndef BULKHEAD_CTL_COMMANDS_H
 #define BULKHEAD_CTL_COMMANDS_H
 
+#include <stdint.h>
+
 #include "control.h"
 
 /* ---- checkpoint.c: bulkheadctl checkpoint: has all shards saved, and waits for the end. ---- */
@@ -35,6 +37,19 @@ int export_running(const struct control_place *place, int out);
 
 /* argv[0] is "import"; returns the exit code. */
 int import_run(const struct control_place *place, int argc, char **argv);
+
+struct import_choice {
+	uint64_t db; /* UINT64_MAX: all */
+	bool replaces, is_dry_run;
+};
+
+/* Imports the keys of selection.h from the RDB file at standard input. Returns the exit code. */
+int import_selected(const struct control_place *place, const struct import_choice *choice);
+
+/* ---- restore_keys.c: `bulkheadctl restore-keys`. ---- */
+
+/* argv[0] is the command's name. Returns the exit code. */
+int restore_keys_run(const struct control_place *place, int argc, char **argv);
 
 /* ---- shadow/shadow.c ---- */
 /* `bulkheadctl shadow`: relays clients to one server, mirrors their commands to another, and

@@ -40,6 +40,8 @@ src_ctl_libctl_a_SOURCES = \
 	src/ctl/options.c \
 	src/ctl/program.c \
 	src/ctl/replay.c \
+	src/ctl/restore_keys.c \
+	src/ctl/selection.c \
 	src/ctl/shadow/call.c \
 	src/ctl/shadow/compare.c \
 	src/ctl/shadow/judge.c \
@@ -55,6 +57,7 @@ src_ctl_libctl_a_SOURCES = \
 	src/ctl/shadow/wire.c \
 	src/ctl/top.c \
 	src/ctl/top_frame.c \
+	src/ctl/trial.c \
 	src/ctl/unsent/file.c \
 	src/ctl/unsent/replay.c \
 	src/ctl/unsent/unsent.c \

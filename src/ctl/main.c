@@ -88,6 +88,8 @@ static const char usage[] =
 	"  export FILE                  write an RDB file; see export --help\n"
 	"  restore --from ARCHIVE --dir DIR\n"
 	"                               restore a data directory; see restore --help\n"
+	"  restore-keys --from ARCHIVE --to-time TIME --match PATTERN\n"
+	"                               bring back deleted keys; see restore-keys --help\n"
 	"  verify-backup --from ARCHIVE\n"
 	"                               prove that an archive restores, without a server\n"
 	"  shadow --listen ADDRESS --primary ADDRESS --secondary ADDRESS\n"
@@ -213,6 +215,7 @@ static const struct local_command {
 	{ .name = "export", .run = export_run, .has_help = true },
 	{ .name = "import", .run = import_run, .has_help = true },
 	{ .name = "restore", .run = run_restore, .has_help = true },
+	{ .name = "restore-keys", .run = restore_keys_run, .has_help = true },
 	{ .name = "shadow", .run = shadow_run, .has_help = true },
 	{ .name = "top", .run = top_run, .has_help = true },
 	{ .name = "unsent", .run = unsent_run, .has_help = true },

@@ -58,6 +58,8 @@ def test_bad_options(ctl, words, why):
     "top --count 0", "top --interval 0", "top 1", "shadow --listen 1 --primary 2", "shadow --json=yes",
     "restore --from a --dir b --accept", "restore --from a --dir b --empty", "restore --from a --dir",
     "verify-backup --from a --dir=b --jobs=1", "verify-backup --from a --accept-data-loss",
+    "import a.rdb --match x --flush", "import --from redis://127.0.0.1:1 --exact x", "import a.rdb --dry-run", "import a.rdb --match=",
+    "restore-keys --from a --to-time 1", "restore-keys --from a --match x", "restore-keys --from a --to-time 1 --match x --flush",
     "cluster restore --to-time 1 --empty --from=a"])
 def test_abbreviations_and_other_mistakes_are_refused(ctl, tmp_path, words):
     done = ctl(*words.split(), cwd=tmp_path)

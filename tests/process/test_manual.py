@@ -254,6 +254,18 @@ def test_restore_undoes_a_flush(archived, section):
     assert contents(archived) == DATA
 
 
+@follows("BACKUP.md#restore-only-some-keys")
+def test_restore_keys(archived, section):
+    client = archived.client()
+    client.set("invoice:1", "paid")
+    before = time.gmtime(await_archive(archived))
+    archived.placeholders["2026-05-17T08:21:03Z"] = time.strftime("%Y-%m-%dT%H:%M:%SZ", before)
+    client.flushall()
+    await_archive(archived)
+    assert "db0 invoice:1" in archived.follow(section)
+    assert contents(archived) == {"invoice:1": "paid"}
+
+
 @follows("BACKUP.md#export-an-rdb-file")
 def test_export(running, section):
     running.follow(section)

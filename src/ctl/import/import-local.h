@@ -42,6 +42,7 @@
 enum {
 	IMPORT_DB_NONE = -1,
 	IMPORT_FAILURE_BYTES = 512,
+	IMPORT_STAGING_BYTES = 64,
 	IMPORT_DB_ALL = -1,
 	IMPORT_ARGS_KNOWN = 6, /* enough for the options of COPY */
 };
@@ -53,6 +54,8 @@ enum { IMPORT_STRING_KIND = 0 }; /* the RDB type */
 struct import {
 	/* options */
 	bool replaces, flushes, until_synced, accepts_loss;
+	bool selects; /* only the keys of selection.h, and nothing else that the source has */
+	bool is_dry_run;
 	/* Run by bulkheadd (ADR 30): standard input is the connection to the server. */
 	bool is_startup;
 	bool is_replica; /* likewise, for REPLICAOF (ADR 47) */
@@ -88,7 +91,9 @@ struct import {
 	/* the search indexes of that file, until its keys are imported */
 	struct import_index *held_indexes;
 	size_t held_index_bytes;
-	bool is_index_held; /* the last one, to which aliases belong */
+	bool is_index_held;                     /* the last one, to which aliases belong */
+	char staging_key[IMPORT_STAGING_BYTES]; /* see import_pieces.c; "": none */
+	uint64_t losses_before_staging;
 	/* the commands that are run again */
 	bool has_begun_commands;
 	uint64_t stream_db;
@@ -97,6 +102,7 @@ struct import {
 	/* what came of it */
 	struct losses losses;
 	uint64_t keys, libraries, indexes, commands;
+	uint64_t expired_keys;            /* of the selected ones; not among `keys` */
 	uint64_t evicted, evicted_before; /* keys so far, and the server's counter at that time */
 	const char *input_name;           /* stands before a failure; NULL: none */
 	char failure[IMPORT_FAILURE_BYTES];
@@ -173,13 +179,17 @@ void import_lose_key(struct import *im, const struct rdb_file *f, const char *wh
 void import_key_exists(struct import *im, const struct rdb_file *f);
 
 /* Both import the current key, a RDB_VALUE_LARGE or a long string, and set f->fit to
- * RDB_VALUE_TOO_LONG if the server cannot take it. False: the file is corrupt. */
-bool import_pieces(struct import *im, struct rdb_file *f);
+ * RDB_VALUE_TOO_LONG if the server cannot take it, or f->error if the file is corrupt. */
+void import_pieces(struct import *im, struct rdb_file *f);
 void import_pieces_string(struct import *im, struct rdb_file *f);
 /* The same for a module's value. Returns false, with nothing sent, if it cannot be split. */
 bool import_pieces_module(struct import *im, const struct rdb_file *f);
 /* The same for a JSON document. Returns false, with nothing sent, if RESTORE is to take it. */
 bool import_pieces_json(struct import *im, struct rdb_file *f);
+/* Must follow the four functions above. */
+void import_pieces_end(struct import *im, const struct rdb_file *f);
+/* Returns false, and reports it, if the server has the current key and is to keep it. */
+bool import_may_write_key(struct import *im, const struct rdb_file *f);
 /* Reads past the current key's value. False: the file is corrupt. */
 bool import_pieces_skip(struct rdb_file *f);
 

@@ -13,6 +13,7 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/cmdline.h"
 #include "import/import-local.h"
+#include "selection.h"
 
 enum {
 	CLOSE_MS = 60000,
@@ -35,6 +36,8 @@ static const char usage[] =
 	"                  with --flush: go on even if no copy of the old data can be kept\n"
 	"  --db N          import only this database\n"
 	"\n"
+	"  To take only some keys from an RDB file, and no functions or search indexes:\n"
+	"" SELECTION_USAGE "\n"
 	"  A rediss:// URL connects with TLS:\n"
 	"  --cacert FILE, --cacertdir DIR  trust these CAs instead of the system's\n"
 	"  --cert FILE --key FILE          client certificate; see $BULKHEAD_KEY_PASSPHRASE\n"
@@ -53,7 +56,22 @@ static void on_interrupt(int sig)
 	import_interrupts++;
 }
 
-static void print_summary(struct import *im)
+static void print_selected(struct import *im)
+{
+	const uint64_t refused = im->server->refused_keys, kept = im->server->kept_keys;
+
+	printf("%s %s%" PRIu64 " keys", im->is_dry_run ? "would restore" : "restored",
+	       im->failure[0] ? "at most " : "", im->keys > refused ? im->keys - refused : 0);
+	if (kept > 0)
+		printf("; %" PRIu64 " exist and were left alone (--replace overwrites them)", kept);
+	if (im->expired_keys > 0)
+		printf("; %" PRIu64 " have expired", im->expired_keys);
+	putchar('\n');
+	if (im->keys + im->expired_keys + im->losses.count == 0)
+		(void)import_fail(im, 1, "no key matches");
+}
+
+static void print_imported(const struct import *im)
 {
 	const double seconds = (double)(clock_mono_ms() - im->begun_ms + 1) / 1000;
 	const uint64_t keys = im->keys - im->server->refused_keys;
@@ -70,6 +88,14 @@ static void print_summary(struct import *im)
 		printf(", %" PRIu64 " commands", im->commands);
 	printf(" from %.1f MB in %.1f s: %.1f MB/s, %.0f keys/s\n", (double)im->bytes / 1e6,
 	       seconds, (double)im->bytes / 1e6 / seconds, (double)keys / seconds);
+}
+
+static void print_summary(struct import *im)
+{
+	if (im->selects)
+		print_selected(im);
+	else
+		print_imported(im);
 	if (import_count_evictions(im) > 0)
 		fprintf(stderr,
 			"  %" PRIu64 " keys were evicted meanwhile: maxmemory is too small\n",
@@ -85,7 +111,7 @@ static bool run(struct import *im, char *from, const char *path)
 
 	if (!import_connect(im, from != NULL))
 		return false;
-	if (!from)
+	if (!from && !im->selects)
 		import_ask_for_room(im);
 	is_good = from ? import_follow(im, from) : import_path(im, path);
 	client_finish(im->server);
@@ -182,6 +208,9 @@ static void parse(struct import *im, struct arguments *a, int argc, char **argv)
 		{ "flush", .flag = &im->flushes },
 		{ "accept-data-loss", .flag = &im->accepts_loss },
 		{ "db", .number = &db, .max = INT32_MAX },
+		{ "match", .take = selection_add_pattern },
+		{ "exact", .take = selection_add_key },
+		{ "dry-run", .flag = &im->is_dry_run },
 		{ "cacert", .text = &im->tls.paths[CREDENTIAL_CA] },
 		{ "cacertdir", .text = &im->tls.paths[CREDENTIAL_CA_DIR] },
 		{ "cert", .text = &im->tls.paths[CREDENTIAL_CERT] },
@@ -220,43 +249,68 @@ static void parse(struct import *im, struct arguments *a, int argc, char **argv)
 		die_usage("--accept-data-loss requires --flush", "");
 	if (im->until_synced && !a->from)
 		die_usage("--until-synced requires --from", "");
+	im->selects = selection_is_given();
+	if (im->selects && (a->from || im->flushes))
+		die_usage("--match and --exact work with neither --from nor --flush", "");
+	if (im->is_dry_run && !im->selects)
+		die_usage("--dry-run requires --match or --exact", "");
+}
+
+static int run_and_report(struct import *im, const char *who, const struct arguments *a)
+{
+	const struct sigaction act = { .sa_handler = on_interrupt }; /* calls end with EINTR */
+
+	if (!im->is_startup)
+		login_find_address(im->place, who, im->address);
+	signal(SIGPIPE, SIG_IGN); /* a source that is gone is an error of the call */
+	sigaction(SIGINT, &act, NULL);
+	if (signal(SIGHUP, SIG_IGN) != SIG_IGN) /* nohup has left it ignored */
+		sigaction(SIGHUP, &act, NULL);
+	sigaction(SIGTERM, &act, NULL);
+	if (!run(im, a->from, a->path) && !im->failure[0])
+		(void)import_fail(im, INTERRUPTED, "interrupted%s",
+				  im->is_flush_due ? "" : ": the import is incomplete");
+	if (im->failure[0] && !im->is_replica)
+		fprintf(stderr, "%s: %s\n", who, im->failure);
+	if (im->is_flush_due && !im->is_replica)
+		fputs("bulkheadctl import: the server was not flushed\n", stderr);
+	if (im->backup && (!im->has_flushed || restore(im)))
+		import_backup_remove(im);
+	if (im->backup)
+		fprintf(stderr,
+			"bulkheadctl import: the old data is in %s; "
+			"import that file to go back, or remove it\n",
+			im->backup);
+	if (im->server)
+		client_close(im->server);
+	return im->code;
 }
 
 int import_run(const struct control_place *place, int argc, char **argv)
 {
 	static struct import im;
 	struct arguments a = { 0 };
-	const struct sigaction act = { .sa_handler = on_interrupt }; /* calls end with EINTR */
 
 	init(&im, place);
 	usage_set("bulkheadctl import", usage);
 	parse(&im, &a, argc, argv);
-	if (!im.is_startup && !im.is_replica)
+	if (!im.is_startup && !im.is_replica && !im.is_dry_run)
 		control_audit(place, im.flushes    ? "import --flush"
 				     : im.replaces ? "import --replace"
 						   : "import");
-	if (!im.is_startup)
-		login_find_address(place, "bulkheadctl import", im.address);
-	signal(SIGPIPE, SIG_IGN); /* a source that is gone is an error of the call */
-	sigaction(SIGINT, &act, NULL);
-	if (signal(SIGHUP, SIG_IGN) != SIG_IGN) /* nohup has left it ignored */
-		sigaction(SIGHUP, &act, NULL);
-	sigaction(SIGTERM, &act, NULL);
-	if (!run(&im, a.from, a.path) && !im.failure[0])
-		(void)import_fail(&im, INTERRUPTED, "interrupted%s",
-				  im.is_flush_due ? "" : ": the import is incomplete");
-	if (im.failure[0] && !im.is_replica)
-		fprintf(stderr, "bulkheadctl import: %s\n", im.failure);
-	if (im.is_flush_due && !im.is_replica)
-		fputs("bulkheadctl import: the server was not flushed\n", stderr);
-	if (im.backup && (!im.has_flushed || restore(&im)))
-		import_backup_remove(&im);
-	if (im.backup)
-		fprintf(stderr,
-			"bulkheadctl import: the old data is in %s; "
-			"import that file to go back, or remove it\n",
-			im.backup);
-	if (im.server)
-		client_close(im.server);
-	return im.code;
+	return run_and_report(&im, "bulkheadctl import", &a);
+}
+
+int import_selected(const struct control_place *place, const struct import_choice *choice)
+{
+	static struct import im;
+
+	init(&im, place);
+	im.selects = true;
+	im.replaces = choice->replaces;
+	im.is_dry_run = choice->is_dry_run;
+	im.only_db = choice->db == UINT64_MAX ? IMPORT_DB_ALL : (int64_t)choice->db;
+	if (!im.is_dry_run)
+		control_audit(place, im.replaces ? "restore-keys --replace" : "restore-keys");
+	return run_and_report(&im, "bulkheadctl restore-keys", &(struct arguments){ .path = "-" });
 }

@@ -43,10 +43,11 @@ struct sources {
 	struct source at[SOURCES_MAX];
 };
 
-/* Keeps the server from closing the connection as idle during validation. */
+/* Keeps the server from closing the connection as idle, during validation or while no key is
+ * selected. */
 static void keep_alive(struct source *s)
 {
-	if (!s->im->is_checking || clock_mono_ms() - s->pinged_ms < PING_MS)
+	if (!(s->im->is_checking || s->im->selects) || clock_mono_ms() - s->pinged_ms < PING_MS)
 		return;
 	s->pinged_ms = clock_mono_ms();
 	(void)client_call(s->im->server, "PING");

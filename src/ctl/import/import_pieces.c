@@ -1,15 +1,20 @@
 /* Values of an RDB file that are too large for one RESTORE. They are sent in pieces, by the
- * commands that a client would use, so neither side holds a whole one in a request. */
+ * commands that a client would use, so neither side holds a whole one in a request.
+ *
+ * Selected keys go to a server that is in use. There a value is built under a staging key and then
+ * renamed. So no client reads half of it, and a key that one creates meanwhile is left alone. */
 #include "import/import-local.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
 #include "bulkhead/base/num.h"
+#include "bulkhead/base/rand.h"
 #include "bulkhead/json/parse.h"
 #include "bulkhead/rdb/file.h"
 #include "bulkhead/rdb/rdb.h"
 #include "bulkhead/resp/writer.h"
+#include "bulkhead/store/keyspace.h"
 
 enum {
 	PIECE_BYTES = 256 << 10, /* of a large value, in one command */
@@ -27,6 +32,14 @@ struct pieces {
 
 /* ---- the key -------------------------------------------------------------------------------- */
 
+static void put_key(struct import *im, const struct rdb_file *f)
+{
+	if (im->staging_key[0])
+		resp_write_bulk_str(&im->server->out, im->staging_key);
+	else
+		resp_write_bulk(&im->server->out, f->name.data, f->name.len);
+}
+
 /* Writes a command and the key; `more` arguments must follow. Returns where to write them. */
 static struct buf *begin(struct import *im, const struct rdb_file *f, const char *command,
 			 uint64_t more)
@@ -35,7 +48,7 @@ static struct buf *begin(struct import *im, const struct rdb_file *f, const char
 
 	resp_write_array_head(out, 2 + more);
 	resp_write_bulk_str(out, command);
-	resp_write_bulk(out, f->name.data, f->name.len);
+	put_key(im, f);
 	return out;
 }
 
@@ -62,15 +75,62 @@ static int64_t ask_key(struct import *im, const struct rdb_file *f, const char *
 	return head.value;
 }
 
+bool import_may_write_key(struct import *im, const struct rdb_file *f)
+{
+	if (im->replaces || ask_key(im, f, "EXISTS") == 0)
+		return true;
+	import_key_exists(im, f);
+	return false;
+}
+
+/* In the key's own partition, renaming it moves no data. */
+static void begin_staging(struct import *im, const struct rdb_file *f)
+{
+	const unsigned partition = key_partition(f->name.data, f->name.len);
+	uint64_t id;
+
+	rand_bytes(&id, sizeof(id));
+	do
+		snprintf(im->staging_key, sizeof(im->staging_key), "bulkhead:import:{%" PRIx64 "}",
+			 id++);
+	while (key_partition(im->staging_key, strlen(im->staging_key)) != partition);
+	client_finish(im->server);
+	im->losses_before_staging = im->losses.count;
+}
+
 /* False if the server has the key and is to keep it. */
 static bool clear_key(struct import *im, const struct rdb_file *f)
 {
-	if (!im->replaces && ask_key(im, f, "EXISTS") != 0) {
-		import_key_exists(im, f);
+	if (!import_may_write_key(im, f))
 		return false;
-	}
-	(void)ask_key(im, f, "UNLINK");
+	if (im->selects)
+		begin_staging(im, f);
+	else if (im->replaces)
+		(void)ask_key(im, f, "UNLINK");
 	return true;
+}
+
+static void rename_staged(struct import *im, const struct rdb_file *f)
+{
+	resp_write_bulk(begin(im, f, im->replaces ? "RENAME" : "RENAMENX", 1), f->name.data,
+			f->name.len);
+	client_sent(im->server, ABOUT_KEY_IF_ABSENT, (uint32_t)f->db, 0, f->name.data, f->name.len);
+}
+
+void import_pieces_end(struct import *im, const struct rdb_file *f)
+{
+	if (!im->staging_key[0])
+		return;
+	client_finish(im->server);
+	if (!f->error && f->fit != RDB_VALUE_TOO_LONG &&
+	    im->losses.count == im->losses_before_staging)
+		rename_staged(im, f);
+	(void)ask_key(im, f, "UNLINK");
+	if (im->server->failure[0])
+		fprintf(stderr,
+			"warning: delete the key %s in database %" PRIu64 ", if it exists\n",
+			im->staging_key, f->db);
+	im->staging_key[0] = '\0';
 }
 
 static void set_expiry(struct import *im, const struct rdb_file *f)
@@ -407,7 +467,7 @@ static void send_group(struct pieces *p, const struct rdb_element *e)
 	resp_write_array_head(out, 7);
 	resp_write_bulk_str(out, "XGROUP");
 	resp_write_bulk_str(out, "CREATE");
-	resp_write_bulk(out, p->f->name.data, p->f->name.len);
+	put_key(p->im, p->f);
 	resp_write_bulk(out, e->bytes, e->len);
 	put_id(out, e->stream->id);
 	put_option(out, "ENTRIESREAD", e->stream->entries_read);
@@ -513,12 +573,14 @@ bool import_pieces_skip(struct rdb_file *f)
 	return f->fit != RDB_VALUE_LARGE || rdb_file_elements(f, skip_element, NULL) || !f->error;
 }
 
-bool import_pieces(struct import *im, struct rdb_file *f)
+void import_pieces(struct import *im, struct rdb_file *f)
 {
 	struct pieces p = { .im = im, .f = f };
 
-	if (!clear_key(im, f))
-		return import_pieces_skip(f);
+	if (!clear_key(im, f)) {
+		(void)import_pieces_skip(f);
+		return;
+	}
 	(void)rdb_file_elements(f, take_element, &p);
 	send_piece(&p);
 	buf_free(&p.args);
@@ -528,5 +590,4 @@ bool import_pieces(struct import *im, struct rdb_file *f)
 		(void)ask_key(im, f, "UNLINK"); /* half a value is worse than none */
 	else
 		set_expiry(im, f);
-	return !f->error;
 }

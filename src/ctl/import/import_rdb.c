@@ -3,14 +3,17 @@
 #include "import/import-local.h"
 
 #include <endian.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
+#include "bulkhead/base/clock.h"
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/num.h"
 #include "bulkhead/rdb/file.h"
 #include "bulkhead/rdb/rdb.h"
 #include "bulkhead/resp/writer.h"
+#include "selection.h"
 
 enum {
 	FOOTER_BYTES = 10,
@@ -98,11 +101,36 @@ static void import_whole(struct import *im, struct rdb_file *f)
 
 /* ---- items ---- */
 
+/* With --replace, an expired key would delete the one that the server has now. */
+static bool is_selected(struct import *im, const struct rdb_file *f)
+{
+	if ((im->only_db != IMPORT_DB_ALL && (uint64_t)im->only_db != f->db) ||
+	    !selection_has(f->name.data, f->name.len))
+		return false;
+	const bool has_expired = f->has_expiry && f->expire_ms <= clock_real_ms();
+
+	im->expired_keys += has_expired;
+	return !has_expired;
+}
+
+static bool list_key(struct import *im, struct rdb_file *f)
+{
+	enum { SHOWN_BYTES = 1024 };
+	char name[4 * SHOWN_BYTES + 16];
+
+	if (import_may_write_key(im, f) && !im->server->failure[0])
+		printf("db%" PRIu64 " %s\n", f->db,
+		       losses_quote(name, sizeof(name), f->name.data, f->name.len, SHOWN_BYTES));
+	return import_pieces_skip(f);
+}
+
 static bool import_key(struct import *im, struct rdb_file *f)
 {
 	const char *why = NULL;
 	char text[80];
 
+	if (im->selects && !is_selected(im, f))
+		return import_pieces_skip(f);
 	import_strings_select(im, f->db);
 	if (f->name.len > im->argument_max)
 		why = "its name exceeds " IMPORT_LIMITS;
@@ -112,9 +140,14 @@ static bool import_key(struct import *im, struct rdb_file *f)
 		return import_pieces_skip(f);
 	}
 	im->keys++;
+	if (im->is_dry_run && (f->fit == RDB_VALUE_WHOLE || f->fit == RDB_VALUE_LARGE))
+		return list_key(im, f);
 	if (f->fit == RDB_VALUE_WHOLE)
 		import_whole(im, f);
-	else if (f->fit == RDB_VALUE_LARGE && !import_pieces(im, f))
+	else if (f->fit == RDB_VALUE_LARGE)
+		import_pieces(im, f);
+	import_pieces_end(im, f);
+	if (f->error)
 		return false;
 	if (f->fit == RDB_VALUE_TOO_LONG)
 		import_lose_key(im, f, "its value or one of its elements exceeds " IMPORT_LIMITS);
@@ -170,7 +203,7 @@ static bool import_fact(struct import *im, const struct rdb_file *f, bool *has_c
 {
 	struct buf *out = &im->server->out;
 
-	if (is_name(f, "lua")) { /* a script that EVALSHA may call, before Redis 7.0 */
+	if (is_name(f, "lua") && !im->selects) { /* a script for EVALSHA, before Redis 7.0 */
 		resp_write_array_head(out, 3);
 		resp_write_bulk_str(out, "SCRIPT");
 		resp_write_bulk_str(out, "LOAD");
@@ -201,14 +234,17 @@ static bool import_items(struct import *im, struct rdb_file *f, bool *has_comman
 			import_indexes_create(im);
 			return true;
 		case RDB_ITEM_AUX:
-			import_indexes_fact(im, f);
+			if (!im->selects)
+				import_indexes_fact(im, f);
 			is_good = import_fact(im, f, has_commands);
 			break;
 		case RDB_ITEM_LIBRARY:
-			import_library(im, f);
+			if (!im->selects)
+				import_library(im, f);
 			break;
 		case RDB_ITEM_MODULE:
-			import_indexes_module(im, f);
+			if (!im->selects)
+				import_indexes_module(im, f);
 			break;
 		case RDB_ITEM_KEY:
 			if (f->has_slots)

@@ -100,7 +100,10 @@ void import_key_sent(struct import *im, const struct rdb_file *f)
 
 void import_key_exists(struct import *im, const struct rdb_file *f)
 {
-	import_lose_key(im, f, "the key exists already (--replace overwrites)");
+	if (im->server->keeps_keys)
+		im->server->kept_keys++;
+	else
+		import_lose_key(im, f, "the key exists already (--replace overwrites)");
 	im->server->refused_keys++;
 }
 

@@ -257,6 +257,9 @@ bool import_begin_commands(struct import *im)
 	const uint64_t dbs =
 		im->only_db == IMPORT_DB_ALL ? UINT64_MAX : import_db_bit((uint64_t)im->only_db);
 
+	if (im->selects)
+		return import_fail(im, EX_DATAERR,
+				   "--match and --exact need an RDB file, not an append-only file");
 	if (im->has_begun_commands)
 		return true;
 	im->has_begun_commands = true;
@@ -325,6 +328,7 @@ bool import_connect(struct import *im, bool is_live)
 		return false;
 	im->evicted_before = client_info(im->server, "stats", "evicted_keys");
 	im->is_flush_due = im->flushes;
+	im->server->keeps_keys = im->selects;
 	im->keeps_libraries = says(im, "FUNCTION LIST", "library_name");
 	return true;
 }

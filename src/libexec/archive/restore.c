@@ -374,6 +374,10 @@ static void report(const struct download *j)
 	       show_time(r->time_ms < end_ms ? r->time_ms : end_ms, text),
 	       j->absence ? " or earlier" : "", j->fetched_bytes,
 	       is_final ? " Start a server there." : "");
+	if (r->is_trial && j->history->is_partial)
+		printf("It has only the partitions of node %u; the other members' archives have "
+		       "the rest.\n",
+		       j->history->node_id);
 	if (j->reused_bytes > 0)
 		printf("Resumed: %" PRIu64 " bytes were kept from an earlier attempt.\n",
 		       j->reused_bytes);

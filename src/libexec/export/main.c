@@ -11,6 +11,8 @@
  *
  * With --verify it writes nothing, and only shows that the data loads.
  *
+ * With --scratch the file is only for bulkheadctl to import, so nothing is said about Redis.
+ *
  * With --unsent it reads the links of a diverged node, and writes transactions (unsent.c).
  *
  * With --shards it divides the data of a server that is about to start anew (divide.c). The caller
@@ -68,7 +70,8 @@ struct export
 	const char *dir;
 	const char *to; /* name of a file in it; NULL: EXPORT_OUT_FD */
 	bool is_running;
-	bool is_verifying;   /* no RDB file: the data is only loaded and counted */
+	bool is_verifying; /* no RDB file: the data is only loaded and counted */
+	bool is_scratch;
 	bool is_reverting;   /* --standalone */
 	bool is_unsent;      /* no RDB file: DIR is in unsent/ */
 	bool has_lock;       /* the caller: nobody else changes the files */
@@ -360,10 +363,10 @@ static void write_all(struct export *x)
 		await_replica();
 	survey_shards(x);
 	x->version = choose_version(x);
-	if (x->version == RDB_VERSION_FIELD_TTL)
+	if (x->version == RDB_VERSION_FIELD_TTL && !x->is_scratch)
 		log_warn("hashes have field TTLs, so the RDB file needs Redis 7.4 or later; for "
 			 "Valkey 9, use bulkheadctl export --format valkey");
-	if (x->version == RDB_VERSION_IDMP)
+	if (x->version == RDB_VERSION_IDMP && !x->is_scratch)
 		log_warn("streams use IDMP, so the RDB file needs Redis 8.6 or later; bulkheadctl "
 			 "export --format valkey leaves their idempotency records out");
 	uint64_t bytes = x->to ? write_to_name(x, now) : write_out(x, now);
@@ -418,6 +421,7 @@ static void parse(struct export *x, int argc, char **argv)
 		{ "running", .flag = &x->is_running },
 		{ "stopped", .flag = &x->has_lock },
 		{ "verify", .flag = &x->is_verifying },
+		{ "scratch", .flag = &x->is_scratch },
 		{ "standalone", .flag = &x->is_reverting },
 		{ "unsent", .flag = &x->is_unsent },
 		{ "to", .text = &x->to },
