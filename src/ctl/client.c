@@ -59,13 +59,18 @@ static void fail_errno(struct client *c)
 
 /* ---- replies ---- */
 
+static bool is_about_key(const struct client_request *r)
+{
+	return r->about == ABOUT_KEY || r->about == ABOUT_KEY_IF_ABSENT;
+}
+
 static void describe(char *out, size_t size, const struct client_request *r)
 {
 	char name[4 * CLIENT_NAME_BYTES + 8];
 	size_t known = r->name_len < CLIENT_NAME_BYTES ? r->name_len : CLIENT_NAME_BYTES;
 
 	losses_quote(name, sizeof(name), r->name, known, CLIENT_NAME_BYTES);
-	if (r->about == ABOUT_KEY)
+	if (is_about_key(r))
 		snprintf(out, size, "key %s%s in database %u", name,
 			 known < r->name_len ? "..." : "", r->db);
 	else if (r->about == ABOUT_LIBRARY)
@@ -117,6 +122,15 @@ static bool is_about_swapdb(const struct client_request *r, const char *error, s
 		strncasecmp(r->name, "SWAPDB ", len) == 0);
 }
 
+/* Returns true for an error after which the data is as on the source. RedisBloom logs and
+ * replicates a command even if it has answered one of the last two. */
+static bool is_outcome(const char *error, size_t n)
+{
+	return begins_with(error, n, "Alias does not exist") || /* allowed by FT._ALIASDELIFX */
+	       begins_with(error, n, "ERR non scaling filter is full") ||
+	       begins_with(error, n, "CMS: INCRBY overflow");
+}
+
 /* The n bytes of an error, without its '-' and its end. */
 static void take_error(struct client *c, const struct client_request *r, const char *error,
 		       size_t n)
@@ -134,12 +148,15 @@ static void take_error(struct client *c, const struct client_request *r, const c
 	}
 	if (r->about == ABOUT_NOTHING || r->about == ABOUT_ATTEMPT)
 		return;
-	/* The source has sent FT._ALIASDELIFX, which allows this outcome. */
-	if (begins_with(error, n, "Alias does not exist"))
+	if (is_outcome(error, n))
 		return;
-	c->refused_keys += r->about == ABOUT_KEY;
+	c->refused_keys += is_about_key(r);
+	if (c->keeps_keys && begins_with(error, n, KEY_EXISTS)) {
+		c->kept_keys++;
+		return;
+	}
 	describe(what, sizeof(what), r);
-	if (n >= strlen(KEY_EXISTS) && memcmp(error, KEY_EXISTS, strlen(KEY_EXISTS)) == 0)
+	if (begins_with(error, n, KEY_EXISTS))
 		snprintf(why, sizeof(why), "the key exists already (--replace overwrites)");
 	else
 		snprintf(why, sizeof(why), "%.*s", (int)n, error);
@@ -162,7 +179,8 @@ static void take_reply(struct client *c, const struct client_request *r, const c
 	}
 	if (r->about == ABOUT_ATTEMPT)
 		*r->is_refused = p[0] == '-' || (p[0] == ':' && p[1] == '0');
-	if (r->about == ABOUT_KEY && p[0] == '$' && p[1] == '-') /* of SET with NX */
+	if ((r->about == ABOUT_KEY && begins_with(p, n, "$-")) || /* of SET with NX */
+	    (r->about == ABOUT_KEY_IF_ABSENT && begins_with(p, n, ":0")))
 		take_error(c, r, KEY_EXISTS, strlen(KEY_EXISTS));
 	if (p[0] == '-')
 		take_error(c, r, p + 1, n - 3);
