@@ -56,6 +56,16 @@ def test_a_summary_has_the_best_passages(run):
         assert fields(run, arguments) == {"t": expected}, arguments
 
 
+def test_a_summary_cuts_text_without_spaces_between_characters(run):
+    create(run, "SCHEMA t TEXT")
+    for before in ("", "x", "ab ", "a long introduction, "):
+        whole = before + "吾輩は猫である。名前はまだ無い。" * 20
+        run("HSET k t", whole)
+        assert fields(run, "* SUMMARIZE") == {"t": whole.encode()[:(3 * 20 + 1) * 6].decode(errors="ignore")}
+    run("HSET k t", "名前はまだ無い。")
+    assert fields(run, "* SUMMARIZE LEN 1 FRAGS 1") == {"t": "名前はま"}
+
+
 def test_json_strings_are_marked(run):
     create(run, "ON JSON SCHEMA $.t AS t TEXT $.list AS list TEXT $.n AS n NUMERIC")
     run("JSON.SET k $", '{"t":"a \\"dog\\"\\n","list":["dog"],"n":1.5}')

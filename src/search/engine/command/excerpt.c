@@ -14,6 +14,7 @@
 enum {
 	PASSAGE_GAP_MAX = 8, /* words from one mark to the next, without stop words */
 	BYTES_PER_WORD = 6,  /* turns LEN into a length */
+	WORD_BYTES_MAX = 64, /* more without a separator are a script that has no spaces */
 };
 
 struct span {
@@ -239,6 +240,21 @@ static void write_summary(struct excerpt *e)
 	}
 }
 
+/* Returns where a text ends whose first `len` bytes are wanted: before the word that is cut, or
+ * else, as in Japanese, before the character. */
+static uint32_t end_of_beginning(struct arg text, uint32_t len)
+{
+	if (len == text.len)
+		return len;
+	for (uint32_t end = len; end > 0 && len - end <= WORD_BYTES_MAX; end--) {
+		if (allows_cut(text.ptr[end - 1]) || isspace(text.ptr[end - 1]))
+			return end;
+	}
+	while (len > 0 && (text.ptr[len] & 0xc0) == 0x80)
+		len--;
+	return len;
+}
+
 /* The summary of a text without a mark is its beginning. */
 static void write_beginning(struct excerpt *e)
 {
@@ -246,9 +262,7 @@ static void write_beginning(struct excerpt *e)
 	uint64_t words = (uint64_t)e->style.summary->passages * e->style.summary->words + 1;
 	uint32_t len = (uint32_t)MIN(MIN(words, UINT32_MAX) * BYTES_PER_WORD, e->text.len);
 	e->is_after_blank = false;
-	write_text(e, 0, len);
-	while (len < e->text.len && out->len > 0 && !allows_cut((uint8_t)out->data[out->len - 1]))
-		out->len--;
+	write_text(e, 0, end_of_beginning(e->text, len));
 	while (out->len > 0 && out->data[out->len - 1] == ' ')
 		out->len--;
 }
