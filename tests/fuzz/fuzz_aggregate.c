@@ -91,7 +91,7 @@ static void run(struct search_request *r, const struct search_index *index)
 	struct search_cursors *cursors = search_cursors_create(1 << 10, 0);
 	struct buf reply = { 0 };
 	size_t len;
-	search_request_use_cursors(r, cursors);
+	search_request_use_cursors(r, cursors, 1);
 	for (int attempt = 0; attempt < 2; attempt++) { /* as when a hit has changed */
 		search_request_match(r, index);
 		while (search_request_pending(r) > 0)

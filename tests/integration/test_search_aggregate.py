@@ -105,6 +105,8 @@ REPLIES = {
     "* SORTBY 2 @price DESC": [4, ["price", "30"], ["price", "10.5"], ["price", "9"], []],
     "* LIMIT 1 2 SORTBY 1 @price LOAD 1 note": [4, ["price", "10.5", "note", "x"], ["price", "30"]],
     "* FILTER exists(@price) LIMIT 1 1 LOAD 1 note": [3, ["price", "30"]],
+    "* GROUPBY 1 @brand REDUCE COUNT 0 AS n FILTER @n<2 SORTBY 1 @n": [2, ["brand", "zed", "n", "1"], ["brand", None, "n", "1"]],
+    "hat APPLY @price*2 AS twice": [1, ["price", "9", "twice", "18"]],
     "* LOAD 1 note SORTBY 2 @note DESC MAX 1": [4, ["note", "y"]],
     "red APPLY 'split(lower(@name), \" \")' AS w GROUPBY 1 @w REDUCE COUNT 0 AS n GROUPBY 1 @n REDUCE TOLIST 1 @w AS w FILTER @n<2":
         [1, ["n", "1", "w", ["shoes", "hat"]]],
@@ -237,6 +239,20 @@ def test_cursors_are_limited_and_freed(big_node, shop):
     shop("FT.DROPINDEX", "i")
     shop(*"FT.CREATE i PREFIX 1 p: SCHEMA name TEXT brand TAG SORTABLE price NUMERIC".split())
     assert open_count() == 0 and is_gone(shop, cursors[1])
+
+
+def test_the_limit_of_cursors_is_a_setting(big_node, shop):
+    shop("CONFIG", "SET", "search-index-cursor-limit", 5000)
+    opening = ["FT.AGGREGATE", "i", "*", "LOAD", 1, "@name", "WITHCURSOR", "COUNT", 1]
+    cursors = [cursor for _, cursor in shop.pipeline([opening] * 5000)]
+    assert shop.any(*opening) == ReplyError("INDEX_CURSOR_LIMIT of 5000 has been reached for an index")
+    statistics = big_node.wire(resp=3)("FT.INFO", "i")["cursor_stats"]
+    assert statistics["index_capacity"] == statistics["index_total"] == statistics["global_total"] == 5000
+    shop("FT.CONFIG", "SET", "INDEX_CURSOR_LIMIT", 1)
+    shop(*"FT.CREATE other PREFIX 1 p: SCHEMA name TEXT".split())
+    assert aggregate(shop, "other * WITHCURSOR COUNT 1")[1]
+    assert "INDEX_CURSOR_LIMIT of 1 " in shop.error(*opening)
+    assert [cursor for _, cursor in shop.pipeline([["FT.CURSOR", "READ", "i", cursor] for cursor in cursors])] == cursors
 
 
 def test_a_cursor_needs_the_right_to_its_index(big_node, shop):

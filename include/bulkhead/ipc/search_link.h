@@ -45,7 +45,7 @@ struct search_frame {
 /* The settings come with each request, because CONFIG SET does not wait for the search process. */
 struct search_request_head {
 	uint64_t client_id, fingerprint;
-	uint64_t search_results_max, aggregate_results_max;
+	uint64_t search_results_max, aggregate_results_max, cursors_max;
 	uint32_t timeout_ms, wait_ms, cursor_idle_ms;
 	uint32_t dialect, prefix_min, expansions_max;
 	uint32_t selectors_len; /* 0: the user may do everything */

@@ -43,7 +43,7 @@ static const char ignored[] =
 	"search-default-scorer search-disk-buffer-percentage search-enable-unstable-features "
 	"search-fork-gc-clean-threshold search-fork-gc-retry-interval search-fork-gc-run-interval "
 	"search-fork-gc-sleep-before-exit search-friso-ini search-gc-scan-size "
-	"search-index-cursor-limit search-indexer-yield-every-ops search-io-threads "
+	"search-indexer-yield-every-ops search-io-threads "
 	"search-max-doctablesize search-min-operation-workers search-min-phonetic-term-len "
 	"search-min-stem-len search-monitor-expiration search-multi-text-slop search-no-gc "
 	"search-no-mem-pools search-on-oom search-partial-indexed-docs search-raw-docid-encoding "

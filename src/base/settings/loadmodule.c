@@ -22,6 +22,7 @@ const struct search_option search_options[] = {
 	{ "TIMEOUT", SETTING_ID_search_timeout },
 	{ "ON_TIMEOUT", SETTING_ID_search_on_timeout },
 	{ "CURSOR_MAX_IDLE", SETTING_ID_search_cursor_max_idle },
+	{ "INDEX_CURSOR_LIMIT", SETTING_ID_search_index_cursor_limit },
 	{ "DEFAULT_DIALECT", SETTING_ID_search_default_dialect },
 	{ 0 },
 };

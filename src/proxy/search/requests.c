@@ -498,6 +498,7 @@ static void encode(struct buf *out, const struct client *c, const struct command
 		.fingerprint = command_fingerprint(cmd, argc, argv),
 		.search_results_max = (uint64_t)set->search_max_search_results,
 		.aggregate_results_max = (uint64_t)set->search_max_aggregate_results,
+		.cursors_max = (uint64_t)set->search_index_cursor_limit,
 		.timeout_ms = (uint32_t)set->search_timeout,
 		.cursor_idle_ms = (uint32_t)set->search_cursor_max_idle,
 		.dialect = (uint32_t)set->search_default_dialect,

@@ -166,7 +166,7 @@ FAULT_FUNCTION static void match_query(struct job *job)
 		!job->engine || job->needed_fields > job->exact_fields ? JOB_AGAIN : JOB_OPEN;
 	if (job->outcome == JOB_AGAIN)
 		return;
-	search_request_use_cursors(job->request, searchd.cursors);
+	search_request_use_cursors(job->request, searchd.cursors, job->head.cursors_max);
 	search_request_limit_idle(job->request, job->head.cursor_idle_ms);
 	if (job->deadline_ms != 0)
 		search_request_limit_time(job->request, job->deadline_ms);
@@ -180,7 +180,7 @@ static void write_info(struct job *job)
 	struct search_index *empty = job->engine ? NULL : search_index_create(job->schema);
 	job->progress.cursors = search_cursors_count(searchd.cursors, job->schema);
 	job->progress.all_cursors = search_cursors_count(searchd.cursors, NULL);
-	job->progress.cursors_max = CURSORS_PER_INDEX_MAX;
+	job->progress.cursors_max = job->head.cursors_max;
 	search_index_info(job->engine ? job->engine : empty, &job->progress, job->head.resp,
 			  &job->reply);
 	if (empty)

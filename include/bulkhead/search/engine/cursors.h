@@ -9,11 +9,7 @@
 
 #include "bulkhead/search/engine/engine.h"
 
-enum {
-	CURSORS_PER_INDEX_MAX = 128,
-	CURSORS_MAX = 1024,
-	CURSOR_PAGE_ROWS = 1000, /* without COUNT */
-};
+enum { CURSOR_PAGE_ROWS = 1000 }; /* without COUNT */
 
 /* A cursor's id is CURSOR_HAS_NODE, the node's id, and random bits, so that one from an earlier
  * process finds nothing. JavaScript keeps such numbers exact. */
@@ -36,8 +32,9 @@ void search_cursors_destroy(struct search_cursors *table);
 void search_cursors_set_limit(struct search_cursors *table, uint64_t bytes_max);
 
 /* Gives a request the table for its cursor, before search_request_finish(). Does nothing unless it
- * is an FT.AGGREGATE. */
-void search_request_use_cursors(struct search_request *r, struct search_cursors *table);
+ * is an FT.AGGREGATE. The request fails if it needs a cursor and its index has `count_max`. */
+void search_request_use_cursors(struct search_request *r, struct search_cursors *table,
+				uint64_t count_max);
 /* Likewise sets the default and the maximum of MAXIDLE. */
 void search_request_limit_idle(struct search_request *r, uint32_t idle_ms);
 
@@ -53,6 +50,6 @@ uint32_t search_cursors_expire(struct search_cursors *table);
 void search_cursors_drop(struct search_cursors *table, const struct schema *schema);
 
 /* Counts the cursors of one index, or with NULL of all. */
-uint32_t search_cursors_count(struct search_cursors *table, const struct schema *schema);
+uint64_t search_cursors_count(struct search_cursors *table, const struct schema *schema);
 
 #endif

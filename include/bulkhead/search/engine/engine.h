@@ -110,7 +110,7 @@ struct search_progress {
 	double scanned;  /* from 0 to 1 */
 	double indexing_ms;
 	uint64_t uses;
-	uint32_t cursors, all_cursors, cursors_max;
+	uint64_t cursors, all_cursors, cursors_max;
 };
 
 /* Appends the reply to FT.INFO. */

@@ -119,10 +119,13 @@ const struct request_ops aggregate_ops = {
 	.fini = aggregate_fini,
 };
 
-void search_request_use_cursors(struct search_request *r, struct search_cursors *table)
+void search_request_use_cursors(struct search_request *r, struct search_cursors *table,
+				uint64_t count_max)
 {
-	if (r->ops == &aggregate_ops)
-		aggregate_of(r)->cursors = table;
+	if (r->ops != &aggregate_ops)
+		return;
+	aggregate_of(r)->cursors = table;
+	aggregate_of(r)->cursors_max = count_max;
 }
 
 void search_request_limit_idle(struct search_request *r, uint32_t idle_ms)

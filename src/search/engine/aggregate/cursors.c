@@ -16,15 +16,18 @@
 #include "bulkhead/resp/writer.h"
 #include "aggregate/paging.h"
 
-enum { AHEAD_SHARE = 8 }; /* of the free memory, which one position may take */
+enum {
+	AHEAD_SHARE = 8, /* of the free memory, which one position may take */
+	BUCKETS = 4096,
+};
 
 struct cursor {
-	struct list link;
+	struct list link, bucket_link;
 	int64_t id;
 	struct schema *schema;
 	struct reply_rows rows;
 	struct position *position;
-	uint64_t bytes; /* of those, as counted in the table */
+	uint64_t bytes; /* of those and of itself, as counted in the table */
 	uint32_t page_rows, idle_ms;
 	uint64_t deadline_ms; /* monotonic */
 	bool is_busy, is_dropped, is_exhausted;
@@ -33,8 +36,9 @@ struct cursor {
 
 struct search_cursors {
 	pthread_mutex_t lock;
-	struct list cursors;
-	uint64_t bytes, bytes_max;
+	struct list cursors, buckets[BUCKETS]; /* the latter by the random bits of the id */
+	uint64_t count, bytes, bytes_max;
+	uint64_t sweep_ms; /* no idle cursor has an earlier deadline */
 	int64_t first_id;
 	struct rng rng;
 };
@@ -47,6 +51,8 @@ static struct cursor *cursor_of(struct list *link)
 static void close_cursor(struct search_cursors *table, struct cursor *c)
 {
 	list_remove(&c->link);
+	list_remove(&c->bucket_link);
+	table->count--;
 	table->bytes -= c->bytes;
 	position_destroy(c->position);
 	buf_free(&c->rows.bytes);
@@ -59,6 +65,8 @@ struct search_cursors *search_cursors_create(uint64_t bytes_max, unsigned node_i
 	struct search_cursors *table = mem_calloc(1, sizeof(*table));
 	pthread_mutex_init(&table->lock, NULL);
 	list_init(&table->cursors);
+	for (unsigned i = 0; i < BUCKETS; i++)
+		list_init(&table->buckets[i]);
 	table->bytes_max = bytes_max;
 	if (node_id != 0)
 		table->first_id = CURSOR_HAS_NODE | (int64_t)node_id << CURSOR_RANDOM_BITS;
@@ -81,34 +89,45 @@ void search_cursors_set_limit(struct search_cursors *table, uint64_t bytes_max)
 	pthread_mutex_unlock(&table->lock);
 }
 
-static uint32_t count_cursors(struct search_cursors *table, const struct schema *schema)
+static uint64_t count_cursors(struct search_cursors *table, const struct schema *schema)
 {
-	uint32_t count = 0;
+	uint64_t count = 0;
 	list_each (it, &table->cursors)
-		count += schema == NULL || word_equals(cursor_of(it)->schema->name, schema->name);
+		count += word_equals(cursor_of(it)->schema->name, schema->name);
 	return count;
 }
 
-uint32_t search_cursors_count(struct search_cursors *table, const struct schema *schema)
+uint64_t search_cursors_count(struct search_cursors *table, const struct schema *schema)
 {
 	pthread_mutex_lock(&table->lock);
-	const uint32_t count = count_cursors(table, schema);
+	const uint64_t count = schema != NULL ? count_cursors(table, schema) : table->count;
 	pthread_mutex_unlock(&table->lock);
+	return count;
+}
+
+static uint32_t sweep(struct search_cursors *table, uint64_t now_ms)
+{
+	uint32_t count = 0;
+	table->sweep_ms = UINT64_MAX;
+	list_each_safe (it, &table->cursors) {
+		struct cursor *c = cursor_of(it);
+		if (c->is_busy)
+			continue;
+		if (c->deadline_ms >= now_ms) {
+			table->sweep_ms = MIN(table->sweep_ms, c->deadline_ms);
+			continue;
+		}
+		close_cursor(table, c);
+		count++;
+	}
 	return count;
 }
 
 uint32_t search_cursors_expire(struct search_cursors *table)
 {
 	const uint64_t now_ms = clock_mono_ms();
-	uint32_t count = 0;
 	pthread_mutex_lock(&table->lock);
-	list_each_safe (it, &table->cursors) {
-		struct cursor *c = cursor_of(it);
-		if (!c->is_busy && c->deadline_ms < now_ms) {
-			close_cursor(table, c);
-			count++;
-		}
-	}
+	const uint32_t count = table->sweep_ms < now_ms ? sweep(table, now_ms) : 0;
 	pthread_mutex_unlock(&table->lock);
 	return count;
 }
@@ -125,11 +144,18 @@ void search_cursors_drop(struct search_cursors *table, const struct schema *sche
 	pthread_mutex_unlock(&table->lock);
 }
 
+static struct list *bucket_of(struct search_cursors *table, int64_t id)
+{
+	return &table->buckets[(uint64_t)id % BUCKETS];
+}
+
 static struct cursor *find_cursor(struct search_cursors *table, int64_t id)
 {
-	list_each (it, &table->cursors) {
-		if (cursor_of(it)->id == id)
-			return cursor_of(it);
+	struct list *bucket = bucket_of(table, id);
+	list_each (it, bucket) {
+		struct cursor *c = list_container(it, struct cursor, bucket_link);
+		if (c->id == id)
+			return c;
 	}
 	return NULL;
 }
@@ -152,12 +178,13 @@ static void give_cursor(struct search_cursors *table, struct cursor *c)
 	pthread_mutex_lock(&table->lock);
 	c->is_busy = false;
 	c->deadline_ms = clock_mono_ms() + c->idle_ms;
+	table->sweep_ms = MIN(table->sweep_ms, c->deadline_ms);
 	if (c->is_held) {
 		position_destroy(c->position);
 		c->position = NULL;
 	}
 	table->bytes -= c->bytes;
-	c->bytes = c->position ? c->position->bytes : c->rows.bytes.cap;
+	c->bytes = sizeof(*c) + (c->position ? c->position->bytes : c->rows.bytes.cap);
 	table->bytes += c->bytes;
 	if (c->is_dropped || c->is_exhausted)
 		close_cursor(table, c);
@@ -181,17 +208,19 @@ static void send_page(struct reply_rows *rows, struct cursor *c, int resp, struc
 	resp_write_int(out, c != NULL && !c->is_exhausted ? c->id : 0);
 }
 
-static bool has_space(struct search_cursors *table, struct search_request *r, size_t bytes)
+static bool has_space(struct search_cursors *table, struct aggregate *a, size_t bytes)
 {
-	if (count_cursors(table, r->schema) >= CURSORS_PER_INDEX_MAX)
+	struct search_request *r = &a->request;
+	if (table->count >= a->cursors_max && count_cursors(table, r->schema) >= a->cursors_max)
 		return search_fail(&r->budget.error,
-				   "INDEX_CURSOR_LIMIT of %d has been reached for an index",
-				   CURSORS_PER_INDEX_MAX);
-	if (count_cursors(table, NULL) >= CURSORS_MAX || table->bytes + bytes > table->bytes_max)
+				   "INDEX_CURSOR_LIMIT of %" PRIu64
+				   " has been reached for an index",
+				   a->cursors_max);
+	if (table->bytes + bytes > table->bytes_max)
 		return search_fail(&r->budget.error,
-				   "At most %d cursors with %" PRIu64 " bytes of rows can be open; "
+				   "Cursors with at most %" PRIu64 " bytes of rows can be open; "
 				   "close others with FT.CURSOR DEL, or load fewer fields",
-				   CURSORS_MAX, table->bytes_max);
+				   table->bytes_max);
 	return true;
 }
 
@@ -209,6 +238,8 @@ static struct cursor *add_cursor(struct search_cursors *table, const struct aggr
 		c->id = table->first_id +
 			(int64_t)rng_below(&table->rng, UINT64_C(1) << CURSOR_RANDOM_BITS);
 	list_append(&table->cursors, &c->link);
+	list_append(bucket_of(table, c->id), &c->bucket_link);
+	table->count++;
 	table->bytes += bytes;
 	return c;
 }
@@ -218,10 +249,10 @@ static bool open_cursor(struct aggregate *a, uint64_t bytes)
 {
 	struct search_cursors *table = a->cursors;
 	if (a->cursor == NULL) {
+		bytes += sizeof(struct cursor);
 		search_cursors_expire(table);
 		pthread_mutex_lock(&table->lock);
-		a->cursor =
-			has_space(table, &a->request, bytes) ? add_cursor(table, a, bytes) : NULL;
+		a->cursor = has_space(table, a, bytes) ? add_cursor(table, a, bytes) : NULL;
 		pthread_mutex_unlock(&table->lock);
 	}
 	if (a->cursor != NULL)
