@@ -15,7 +15,6 @@
 #include "bulkhead/store/catalog.h"
 #include "bulkhead/store/replicated.h"
 #include "bulkhead/store/scripts.h"
-#include "library_table.h"
 #include "merge/transact.h"
 #include "object/stamps.h"
 #include "replica-local.h"
@@ -47,21 +46,27 @@ static void put(struct buf *out, enum notice_type kind, struct library_notice n)
 	wire_end_section(out, begin);
 }
 
+static struct library_notice describe_stored(const struct replica *r, struct slice name)
+{
+	return describe(name, libraries_find(r->sh, name.ptr, name.len),
+			library_version_find(r->sh, name.ptr, name.len));
+}
+
+/* Offers each name that has changed since the last call. Both lists begin with those. */
 void libraries_offer(struct replica *r, struct buf *out)
 {
 	const struct scripts *s = scripts_of(r->sh);
-	if (!replicated_merges_libraries(r->sh) || r->libraries_offered == s->library_changes)
+	const uint64_t offered = r->libraries_offered;
+	if (!replicated_merges_libraries(r->sh))
 		return;
 	r->libraries_offered = s->library_changes;
-	const struct library_table unoffered = library_table_of(r->sh);
-	for (const struct library_version *v = s->versions; v != NULL; v = v->next) {
-		const struct slice name = { v->name, v->name_len };
-		put(out, NOTICE_OFFER, describe(name, library_table_take(&unoffered, name), v));
-	}
-	for (const struct library *lib = s->libraries; lib != NULL; lib = lib->next) {
-		const struct slice name = { library_name(lib), lib->name_len };
-		if (library_table_take(&unoffered, name) != NULL)
-			put(out, NOTICE_OFFER, describe(name, lib, NULL));
+	for (const struct library_version *v = s->versions; v && v->serial > offered; v = v->next)
+		put(out, NOTICE_OFFER, describe_stored(r, (struct slice){ v->name, v->name_len }));
+	for (const struct library *l = s->libraries; l && l->serial > offered; l = l->next) {
+		const struct slice name = { library_name(l), l->name_len };
+		const struct library_version *v = library_version_find(r->sh, name.ptr, name.len);
+		if (v == NULL || v->serial <= offered)
+			put(out, NOTICE_OFFER, describe(name, l, v));
 	}
 }
 
@@ -111,6 +116,9 @@ static enum refusal merge(struct replica *r, void *arg)
 		libraries_remove(r->sh, old);
 	library_version_set(r->sh, n->name.ptr, (uint32_t)n->name.len, n->state.version,
 			    n->state.is_present ? 0 : n->state.tie);
+	const struct library_version *v = library_version_find(r->sh, n->name.ptr, n->name.len);
+	if (v != NULL)
+		library_version_set_arrival(r->sh, v, r->sh->now_ms);
 	if (catalog_is_mark(n->name.ptr, n->name.len) && catalog_is_flushed(r->sh))
 		drop_flushed_indexes(r->sh, n->state.tie);
 	return REFUSAL_NONE;
@@ -134,12 +142,6 @@ static void keep_own_fields(const struct replica *r, struct library_notice *n,
 	n->data = slice_of_buf(data);
 	n->code_len = (uint32_t)data->len - name_len;
 	n->state.version++;
-}
-
-static struct library_notice describe_stored(const struct replica *r, struct slice name)
-{
-	return describe(name, libraries_find(r->sh, name.ptr, name.len),
-			library_version_find(r->sh, name.ptr, name.len));
 }
 
 static bool fits_notice(const struct library_notice *n)

@@ -86,16 +86,31 @@ bool catalog_skips_between(const struct shard *sh, uint64_t low, uint64_t high)
 	return false;
 }
 
+/* The caller frees the result. */
+static struct buf library_name_of(enum catalog_kind kind, struct arg name)
+{
+	struct buf full = { 0 };
+	buf_append(&full, tags[kind], TAG_BYTES);
+	buf_append(&full, name.ptr, name.len);
+	return full;
+}
+
 const struct library *catalog_find(const struct shard *sh, enum catalog_kind kind, struct arg name,
 				   struct catalog_entry *ret)
 {
-	for (const struct library *lib = scripts_of(sh)->libraries; lib != NULL; lib = lib->next) {
-		if (lib->name_len == (uint64_t)TAG_BYTES + name.len &&
-		    memcmp(lib->data + TAG_BYTES, name.ptr, name.len) == 0 &&
-		    catalog_kind_of(lib->data, lib->name_len) == kind)
-			return catalog_read(lib, ret) ? lib : NULL;
-	}
-	return NULL;
+	struct buf full = library_name_of(kind, name);
+	const struct library *lib = libraries_find(sh, full.data, full.len);
+	buf_free(&full);
+	return lib != NULL && catalog_read(lib, ret) ? lib : NULL;
+}
+
+const struct library_version *catalog_find_version(const struct shard *sh, enum catalog_kind kind,
+						   struct arg name)
+{
+	struct buf full = library_name_of(kind, name);
+	const struct library_version *v = library_version_find(sh, full.data, full.len);
+	buf_free(&full);
+	return v;
 }
 
 /* ---- flush marks ---- */

@@ -289,12 +289,24 @@ bool library_is_valid(uint32_t name_len, uint32_t code_len, uint32_t functions, 
 	return name_len > 0 && at == data_len && n == functions && n <= FUNCTIONS_MAX;
 }
 
+static uint64_t hash_library(const void *item)
+{
+	const struct library *lib = item;
+	return hash_bytes(lib->data, lib->name_len);
+}
+
+static bool equal_library(const void *item, const void *name, size_t len)
+{
+	const struct library *lib = item;
+	return lib->name_len == len && memcmp(lib->data, name, len) == 0;
+}
+
+const struct dict_type library_dict_type = { .hash = hash_library, .equal = equal_library };
+
 const struct library *libraries_find(const struct shard *sh, const void *name, size_t len)
 {
-	const struct library *lib = scripts_of(sh)->libraries;
-	while (lib && (lib->name_len != len || memcmp(library_name(lib), name, len) != 0))
-		lib = lib->next;
-	return lib;
+	return dict_find(&scripts_of(sh)->libraries_by_name, &library_dict_type,
+			 hash_bytes(name, len), name, len);
 }
 
 static bool is_same_word(const uint8_t *a, const uint8_t *b, size_t len)
@@ -378,6 +390,7 @@ void libraries_put(struct shard *sh, uint32_t name_len, uint32_t code_len, uint3
 	memcpy(lib->data, data, data_len);
 	hash_sha1(library_code(lib), code_len, lib->sha);
 	s->libraries = lib;
+	dict_insert(sh, &s->libraries_by_name, &library_dict_type, hash_library(lib), lib);
 	s->library_changes++;
 	sh->library_edits++;
 	sh->page->changes++;
@@ -395,6 +408,13 @@ void libraries_put(struct shard *sh, uint32_t name_len, uint32_t code_len, uint3
 	mut_emit(sh, &effect);
 }
 
+static void remove_name(struct shard *sh, struct dict *by_name, uint64_t hash, const void *item)
+{
+	dict_remove(sh, by_name, hash, item);
+	if (by_name->count == 0)
+		dict_destroy(sh, by_name);
+}
+
 void libraries_remove(struct shard *sh, const struct library *lib)
 {
 	struct scripts *s = touched(sh);
@@ -403,6 +423,7 @@ void libraries_remove(struct shard *sh, const struct library *lib)
 		at = &(*at)->next;
 	tx_touch(sh, at, sizeof(*at));
 	*at = lib->next;
+	remove_name(sh, &s->libraries_by_name, hash_library(lib), lib);
 	s->library_changes++;
 	sh->library_edits++;
 	sh->page->changes++;
@@ -429,36 +450,64 @@ void libraries_flush(struct shard *sh)
 
 /* ---- versions ---- */
 
-/* Returns the pointer to the name's record, or the null pointer at the end of the list. */
-static struct library_version **find_version(const struct shard *sh, const void *name, size_t len)
+static uint64_t hash_version(const void *item)
 {
-	struct library_version **at = &keyspace_root_of(sh)->scripts.versions;
-	while (*at && ((*at)->name_len != len || memcmp((*at)->name, name, len) != 0))
-		at = &(*at)->next;
-	return at;
+	const struct library_version *v = item;
+	return hash_bytes(v->name, v->name_len);
 }
+
+static bool equal_version(const void *item, const void *name, size_t len)
+{
+	const struct library_version *v = item;
+	return v->name_len == len && memcmp(v->name, name, len) == 0;
+}
+
+const struct dict_type library_version_dict_type = { .hash = hash_version, .equal = equal_version };
 
 const struct library_version *library_version_find(const struct shard *sh, const void *name,
 						   size_t len)
 {
-	return *find_version(sh, name, len);
+	return dict_find(&scripts_of(sh)->versions_by_name, &library_version_dict_type,
+			 hash_bytes(name, len), name, len);
+}
+
+void library_version_set_arrival(struct shard *sh, const struct library_version *v, uint64_t ms)
+{
+	struct library_version *own = (void *)(uintptr_t)v;
+	tx_touch(sh, &own->arrived_ms, sizeof(own->arrived_ms));
+	own->arrived_ms = ms;
+}
+
+/* The record stays readable until the transaction's end. */
+static void remove_version(struct shard *sh, struct scripts *s, const struct library_version *v)
+{
+	struct library_version **at = &s->versions;
+	while (*at != v)
+		at = &(*at)->next;
+	tx_touch(sh, at, sizeof(*at));
+	*at = v->next;
+	remove_name(sh, &s->versions_by_name, hash_version(v), v);
+	arena_free(sh, (void *)(uintptr_t)v);
 }
 
 void library_version_set(struct shard *sh, const void *name, uint32_t len, uint64_t version,
 			 uint64_t removed_ms)
 {
 	struct scripts *s = touched(sh);
-	struct library_version **at = find_version(sh, name, len), *old = *at;
-	if (old) {
-		tx_touch(sh, at, sizeof(*at));
-		*at = old->next;
-		arena_free(sh, old); /* it stays readable until the transaction's end */
-	}
+	const struct library_version *old = library_version_find(sh, name, len);
+	if (old)
+		remove_version(sh, s, old);
 	if (version != 0) {
 		struct library_version *v = arena_alloc(sh, sizeof(*v) + len);
-		*v = (struct library_version){ s->versions, version, removed_ms, len };
+		*v = (struct library_version){ .next = s->versions,
+					       .version = version,
+					       .removed_ms = removed_ms,
+					       .serial = s->library_changes + 1,
+					       .name_len = len };
 		memcpy(v->name, name, len);
 		s->versions = v;
+		dict_insert(sh, &s->versions_by_name, &library_version_dict_type, hash_version(v),
+			    v);
 	}
 	s->library_changes++;
 	struct effect effect = library_effect(sh, EFFECT_LIBRARY_VERSION);

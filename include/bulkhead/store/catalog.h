@@ -89,5 +89,8 @@ bool catalog_skips_between(const struct shard *sh, uint64_t low, uint64_t high);
 /* Returns the library of that entry, or NULL. */
 const struct library *catalog_find(const struct shard *sh, enum catalog_kind kind, struct arg name,
 				   struct catalog_entry *ret);
+/* Returns the version of that entry or of its removal, or NULL. */
+const struct library_version *catalog_find_version(const struct shard *sh, enum catalog_kind kind,
+						   struct arg name);
 
 #endif

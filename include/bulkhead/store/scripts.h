@@ -56,7 +56,7 @@ struct library_function {
 struct library {
 	struct library *next;
 	uint64_t data_len;
-	uint64_t serial;             /* tells two loads of the same code apart, on this shard */
+	uint64_t serial;             /* library_changes after it was stored */
 	uint8_t sha[HASH_SHA1_SIZE]; /* of the code */
 	uint32_t name_len, code_len, functions;
 	uint8_t data[];
@@ -68,6 +68,8 @@ struct library_version {
 	struct library_version *next;
 	uint64_t version;
 	uint64_t removed_ms; /* 0: the library is there */
+	uint64_t serial;     /* library_changes after it was set */
+	uint64_t arrived_ms; /* when it came from a peer, or 0; not logged */
 	uint32_t name_len;
 	uint8_t name[];
 };
@@ -82,11 +84,12 @@ struct scripts {
 	uint64_t library_count, function_count, library_bytes;
 	uint64_t index_count, alias_count; /* among the libraries: store/catalog.h */
 	uint64_t library_changes;          /* ever, with those of versions */
-	struct library_version *versions;
+	struct library_version *versions;  /* the newest first */
+	struct dict libraries_by_name, versions_by_name;
 };
 
 const struct scripts *scripts_of(const struct shard *sh);
-extern const struct dict_type script_dict_type;
+extern const struct dict_type script_dict_type, library_dict_type, library_version_dict_type;
 
 /* The text of this hash, or NULL. */
 const struct script_text *scripts_find(const struct shard *sh, const uint8_t sha[HASH_SHA1_SIZE]);
@@ -139,5 +142,6 @@ const struct library_version *library_version_find(const struct shard *sh, const
 /* Version 0 removes the record. */
 void library_version_set(struct shard *sh, const void *name, uint32_t len, uint64_t version,
 			 uint64_t removed_ms);
+void library_version_set_arrival(struct shard *sh, const struct library_version *v, uint64_t ms);
 
 #endif

@@ -73,8 +73,9 @@ static void keep_together(struct shard *sh, const struct catalog_entry *changed)
 {
 	const uint64_t since_ms = term_of(sh).since_ms;
 	struct catalog_entry index = *changed, e;
-	if (since_ms == 0 || (changed->kind == CATALOG_ALIAS &&
-			      catalog_find(sh, CATALOG_INDEX, changed->text, &index) == NULL))
+	if (since_ms == 0 || scripts_of(sh)->alias_count == 0 ||
+	    (changed->kind == CATALOG_ALIAS &&
+	     catalog_find(sh, CATALOG_INDEX, changed->text, &index) == NULL))
 		return;
 	for (const struct library *lib = scripts_of(sh)->libraries; lib != NULL; lib = lib->next) {
 		if (catalog_read(lib, &e) &&

@@ -12,6 +12,7 @@ src_search_changes_libchanges_a_SOURCES = \
 	src/search/changes/reader/resume.c \
 	src/search/changes/reader/snapshot.c \
 	src/search/changes/snapshot_log.c \
+	src/search/changes/sorted.c \
 	src/search/changes/source/batch.c \
 	src/search/changes/source/census.c \
 	src/search/changes/source/indexes.c \

@@ -15,6 +15,7 @@
  *
  *   CATALOG   a section with all definitions by rising id: id | library name | code. The last two
  *             are empty except the first time that the shard sends them.
+ *   ADDED     the same for new definitions, in any order, if no other has changed
  *   PUT       index id | key | deadline | document as a section
  *   REFUSE    index id | key | deadline; the document is too large
  *   DEFER     the same; there is no memory to copy it, and it will be sent again
@@ -48,6 +49,7 @@ enum changes_record {
 	CHANGES_DEADLINE, /* a PUT without the document, which has not changed */
 	CHANGES_REPLACED,
 	CHANGES_DEFER,
+	CHANGES_ADDED,
 };
 
 enum {

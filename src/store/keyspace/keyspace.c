@@ -54,6 +54,8 @@ void keyspace_format(struct shard *sh)
 	memset(root, 0, sizeof(*root));
 	init_group(&root->first, 0);
 	dict_init(&root->scripts.texts);
+	dict_init(&root->scripts.libraries_by_name);
+	dict_init(&root->scripts.versions_by_name);
 	tx_touch(sh, &sh->arena->root, sizeof(sh->arena->root));
 	sh->arena->root = root;
 	clear_counters(sh, sh->page->keys, dbs);

@@ -449,8 +449,12 @@ static bool check_text(void *item, void *arg)
 }
 
 /* Does the block hold what it says it holds? */
-static bool check_library(struct audit *a, const struct library *lib)
+static bool check_library(void *item, void *arg)
 {
+	struct audit *a = arg;
+	const struct library *lib = item;
+	if (!claim(a, lib, sizeof(*lib)))
+		return false;
 	struct library_function f;
 	uint64_t room = arena_usable(a->sh, lib) - sizeof(*lib), functions = 0;
 	uint64_t at = (uint64_t)lib->name_len + lib->code_len;
@@ -463,6 +467,28 @@ static bool check_library(struct audit *a, const struct library *lib)
 	}
 	return (at == lib->data_len && functions == lib->functions) ||
 	       fail(a, "a library's functions do not fill it");
+}
+
+static bool check_version(void *item, void *arg)
+{
+	struct audit *a = arg;
+	const struct library_version *v = item;
+	return claim(a, v, sizeof(*v)) && (v->name_len <= arena_usable(a->sh, v) - sizeof(*v) ||
+					   fail(a, "a library's name is longer than its block"));
+}
+
+/* Both kinds of record begin with the pointer to the next. */
+static bool check_named(struct audit *a, const void *item, const struct dict *by_name,
+			const struct dict_type *type, bool (*check)(void *item, void *arg))
+{
+	const char *why = NULL;
+	uint64_t count = 0;
+	if (!dict_verify(by_name, type, &(struct dict_check){ claim_table, check, a }, &why))
+		return fail(a, why);
+	for (; item && count < by_name->count && arena_is_block(a->sh, item); count++)
+		item = *(void *const *)item;
+	return (item == NULL && count == by_name->count) ||
+	       fail(a, "the list of libraries differs from their table");
 }
 
 static bool is_script_list_whole(const struct audit *a, bool is_called)
@@ -486,23 +512,17 @@ static bool check_scripts(struct audit *a)
 	const struct scripts *s = scripts_of(a->sh);
 	const struct dict_check texts = { claim_table, check_text, a };
 	const char *why = NULL;
-	uint64_t libraries = 0;
 	if (!dict_verify(&s->texts, &script_dict_type, &texts, &why))
 		return fail(a, why);
 	if (!is_script_list_whole(a, false) || !is_script_list_whole(a, true) ||
 	    s->lists[false].count + s->lists[true].count != a->transient)
 		return fail(a, "the list of scripts differs from their table");
-	for (const struct library *lib = s->libraries; lib; lib = lib->next, libraries++) {
-		if (!claim(a, lib, sizeof(*lib)) || !check_library(a, lib))
-			return false;
-	}
-	for (const struct library_version *v = s->versions; v; v = v->next) {
-		if (!claim(a, v, sizeof(*v)))
-			return false;
-		if (v->name_len > arena_usable(a->sh, v) - sizeof(*v))
-			return fail(a, "a library's name is longer than its block");
-	}
-	return libraries == s->library_count || fail(a, "the count of libraries is wrong");
+	return check_named(a, s->libraries, &s->libraries_by_name, &library_dict_type,
+			   check_library) &&
+	       check_named(a, s->versions, &s->versions_by_name, &library_version_dict_type,
+			   check_version) &&
+	       (s->libraries_by_name.count == s->library_count ||
+		fail(a, "the count of libraries is wrong"));
 }
 
 static bool check_groups(struct audit *a, const struct keyspace_root *root)

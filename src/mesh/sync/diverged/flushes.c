@@ -42,8 +42,16 @@ bool flushes_remove(struct mesh *m, struct known_definition *e, const struct def
 /* A flush may have arrived after a state that it removes. */
 void flushes_tick(struct mesh *m)
 {
-	EACH_DEFINITION (e, &m->definitions[DEFINITION_LIBRARY])
-		(void)flushes_remove(m, e, &e->state);
+	uint64_t newest = 0;
+	for (int of_search = 0; of_search <= 1; of_search++) {
+		const struct known_definition *flush =
+			definitions_lookup(m, DEFINITION_LIBRARY, flush_name(of_search));
+		newest = max_u64(newest, flush != NULL ? flush->state.version : 0);
+	}
+	EACH_DEFINITION (e, &m->definitions[DEFINITION_LIBRARY]) {
+		if (e->state.version < newest)
+			(void)flushes_remove(m, e, &e->state);
+	}
 }
 
 static void renew(struct mesh *m, struct known_definition *e, uint64_t version)

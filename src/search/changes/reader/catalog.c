@@ -15,6 +15,7 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "reader/reader-local.h"
+#include "sorted.h"
 
 static int compare_ids(const void *a, const void *b)
 {
@@ -76,11 +77,11 @@ void *changes_find(const struct changes_reader *r, struct arg name)
 	return f != NULL ? f->index : NULL;
 }
 
-static struct followed *find_index(const struct changes_reader *r, const void *index)
+static struct followed *find_index(struct followed *const *all, size_t count, const void *index)
 {
-	for (size_t i = 0; i < r->count; i++) {
-		if (r->by_id[i]->index == index)
-			return r->by_id[i];
+	for (size_t i = 0; i < count; i++) {
+		if (all[i]->index == index)
+			return all[i];
 	}
 	return NULL;
 }
@@ -132,7 +133,10 @@ static void begin_scan(struct changes_reader *r, struct followed *f, struct chan
 		       bool only_adds_fields)
 {
 	f->only_adds_fields = only_adds_fields;
-	r->scanning += f->unscanned == 0;
+	if (f->unscanned == 0) {
+		r->scans = mem_realloc(r->scans, (r->scanning + 1) * sizeof(void *));
+		r->scans[r->scanning++] = f;
+	}
 	f->unscanned = all_shards(r);
 	f->asked = 0;
 	f->is_steady = false;
@@ -166,14 +170,14 @@ void reader_scan_partition(struct changes_reader *r, unsigned partition)
 
 void changes_rescan(struct changes_reader *r, void *index)
 {
-	reader_begin_scan(r, find_index(r, index));
+	reader_begin_scan(r, find_index(r->by_id, r->count, index));
 }
 
 double changes_scanned(const struct changes_reader *r, const void *index)
 {
-	const struct followed *f = r->scanning > 0 ? find_index(r, index) : NULL;
+	const struct followed *f = find_index(r->scans, r->scanning, index);
 	uint64_t partitions = 0;
-	if (f == NULL || f->unscanned == 0)
+	if (f == NULL)
 		return 1;
 	for (unsigned i = 0; i < r->shards; i++)
 		partitions += (f->cursor[i] - first_cursor(i, r->shards)) >> CURSOR_PARTITION_SHIFT;
@@ -187,8 +191,8 @@ static bool needs_scan(const struct changes_reader *r, const struct followed *f,
 
 const struct followed *reader_next_scan(const struct changes_reader *r, struct worker_link *l)
 {
-	for (size_t i = 0; r->may_scan && r->scanning > 0 && i < r->count; i++, l->next_scan++) {
-		const struct followed *f = r->by_id[l->next_scan % r->count];
+	for (size_t i = 0; r->may_scan && i < r->scanning; i++, l->next_scan++) {
+		const struct followed *f = r->scans[l->next_scan % r->scanning];
 		if (needs_scan(r, f, l->shard))
 			return f;
 	}
@@ -202,8 +206,8 @@ void reader_request_scan(struct changes_reader *r, struct worker_link *l)
 	const uint64_t cursor = first != NULL ? first->cursor[l->shard] : 0;
 	wire_put_u64(&l->out, cursor);
 	l->next_scan++;
-	for (size_t i = 0; r->scanning > 0 && i < r->count; i++) {
-		struct followed *f = r->by_id[i];
+	for (size_t i = 0; i < r->scanning; i++) {
+		struct followed *f = r->scans[i];
 		f->asked &= ~(1ull << l->shard);
 		if (first != NULL && needs_scan(r, f, l->shard) && f->cursor[l->shard] == cursor) {
 			f->asked |= 1ull << l->shard;
@@ -214,15 +218,15 @@ void reader_request_scan(struct changes_reader *r, struct worker_link *l)
 
 void reader_advance_scan(struct changes_reader *r, unsigned shard, uint64_t cursor)
 {
-	for (size_t i = 0; r->scanning > 0 && i < r->count; i++) {
-		struct followed *f = r->by_id[i];
+	for (size_t i = r->scanning; i-- > 0;) {
+		struct followed *f = r->scans[i];
 		if (!(f->asked >> shard & 1))
 			continue;
 		f->asked &= ~(1ull << shard);
 		move_cursor(r, f, shard, cursor);
 		if (f->unscanned != 0)
 			continue;
-		r->scanning--;
+		r->scans[i] = r->scans[--r->scanning];
 		buf_free(&f->kin);
 		r->is_at_cut = false;
 		r->host.scan_end(r->host.arg, f->index);
@@ -257,7 +261,10 @@ static struct followed *create(const struct changes_reader *r, uint64_t id, stru
 
 static void destroy(struct changes_reader *r, struct followed *f)
 {
-	r->scanning -= f->unscanned != 0;
+	for (size_t i = 0; f->unscanned != 0 && i < r->scanning; i++) {
+		if (r->scans[i] == f)
+			r->scans[i] = r->scans[--r->scanning];
+	}
 	buf_free(&f->kin);
 	schema_release(f->schema);
 	buf_free(&f->bytes);
@@ -299,39 +306,50 @@ static void expect(struct changes_reader *r, uint64_t id, struct arg name, struc
 	destroy(r, f);
 }
 
-static void drop_unlisted(struct changes_reader *r)
+/* Returns how many are left in by_name. */
+static size_t drop_unlisted(struct changes_reader *r)
 {
+	size_t kept = 0;
 	for (size_t i = 0; i < r->count; i++) {
-		struct followed *f = r->by_id[i];
-		if (f->is_listed)
+		struct followed *f = r->by_name[i];
+		if (f->is_listed) {
+			r->by_name[kept++] = f;
 			continue;
+		}
 		if (f->index != NULL)
 			r->host.drop(r->host.arg, f->index);
 		destroy(r, f);
 	}
-	mem_free(r->by_id);
-	mem_free(r->by_name);
+	return kept;
 }
 
+/* The list is in the order of the ids, like by_id. */
 void reader_replace_definitions(struct changes_reader *r, struct wire in, struct wire steady)
 {
-	struct buf all = { 0 };
-	while (in.left > 0) {
+	struct buf all = { 0 }, added = { 0 };
+	for (size_t at = 0; in.left > 0;) {
 		const uint64_t id = wire_u64(&in);
 		const struct arg name = read_word(&in), code = read_word(&in);
-		struct followed *f = find_id(r, id);
+		while (at < r->count && r->by_id[at]->id < id)
+			at++;
+		struct followed *f = at < r->count && r->by_id[at]->id == id ? r->by_id[at] : NULL;
 		if (f == NULL) {
 			f = create(r, id, name, code);
 			inherit(r, f);
+			buf_append(&added, &f, sizeof(void *));
 		}
 		f->is_listed = true;
 		buf_append(&all, &f, sizeof(void *));
 	}
-	drop_unlisted(r);
+	const size_t kept = drop_unlisted(r);
 	r->count = all.len / sizeof(void *);
+	mem_free(r->by_id);
 	r->by_id = (void *)all.data;
-	r->by_name = mem_memdup(all.data, all.len);
-	qsort(r->by_name, r->count, sizeof(void *), compare_names);
+	r->by_name = mem_realloc(r->by_name, kept * sizeof(void *) + added.len + 1);
+	if (added.len > 0)
+		memcpy(r->by_name + kept, added.data, added.len);
+	buf_free(&added);
+	sorted_extend(r->by_name, kept, r->count, sizeof(void *), compare_names);
 	for (size_t i = 0; i < r->count; i++) {
 		struct followed *f = r->by_id[i];
 		const bool is_steady = wire_u8(&steady) != 0;
@@ -394,4 +412,60 @@ void reader_apply_catalog(struct changes_reader *r, struct worker_link *l, struc
 	reader_replace_definitions(r, wire_of(record), (struct wire){ 0 });
 	for (unsigned i = 0; i < r->shards; i++)
 		compare_shard(r, &r->links[i]);
+}
+
+/* ---- new definitions alone: the result of a whole catalog, without visiting the others ---- */
+
+static int compare_numbers(const void *a, const void *b)
+{
+	const uint64_t *x = a, *y = b;
+	return (*x > *y) - (*x < *y);
+}
+
+static void note_if_listed(const struct worker_link *l, struct followed *f)
+{
+	if (l->catalog.len > 0 && bsearch(&f->id, l->catalog.data, l->catalog.len / sizeof(f->id),
+					  sizeof(f->id), compare_numbers) != NULL) {
+		f->known |= 1ull << l->shard;
+		f->noted |= 1ull << l->shard;
+	}
+}
+
+static struct followed **insert(struct followed **all, size_t count, struct followed *f,
+				int (*compare)(const void *, const void *))
+{
+	all = mem_realloc(all, (count + 1) * sizeof(void *));
+	all[count] = f;
+	sorted_extend(all, count, count + 1, sizeof(void *), compare);
+	return all;
+}
+
+static void add(struct changes_reader *r, struct followed *f)
+{
+	r->by_id = insert(r->by_id, r->count, f, compare_ids);
+	r->by_name = insert(r->by_name, r->count++, f, compare_names);
+	if (f->schema != NULL)
+		f->index = r->host.add(r->host.arg, f->schema);
+	reader_begin_scan(r, f);
+	for (unsigned i = 0; i < r->shards; i++)
+		note_if_listed(&r->links[i], f);
+}
+
+void reader_apply_added(struct changes_reader *r, struct worker_link *l, struct slice record)
+{
+	r->is_at_cut = false;
+	for (struct wire in = wire_of(record); in.left > 0;) {
+		const uint64_t id = wire_u64(&in);
+		const struct arg name = read_word(&in), code = read_word(&in);
+		const size_t count = l->catalog.len / sizeof(id);
+		struct followed *f = find_id(r, id);
+		wire_put_u64(&l->catalog, id);
+		sorted_extend(l->catalog.data, count, count + 1, sizeof(id), compare_numbers);
+		if (f != NULL)
+			note_if_listed(l, f);
+		else if (l->shard != 0)
+			expect(r, id, name, code);
+		else
+			add(r, create(r, id, name, code));
+	}
 }

@@ -69,7 +69,9 @@ struct changes_reader {
 	struct open_cut cut;
 
 	struct followed **by_id, **by_name;
-	size_t count, scanning;
+	size_t count;
+	struct followed **scans; /* those whose scan has not ended */
+	size_t scanning;
 	bool may_scan; /* during this step */
 
 	struct changes_pin *pins;
@@ -97,6 +99,7 @@ void reader_abandon_cut(struct changes_reader *r);
 /* Also finds it by its kin. */
 struct followed *reader_find_index(const struct changes_reader *r, uint64_t id);
 void reader_apply_catalog(struct changes_reader *r, struct worker_link *l, struct slice record);
+void reader_apply_added(struct changes_reader *r, struct worker_link *l, struct slice record);
 /* Takes the definitions of a CATALOG record. A new index is scanned, unless its byte in `steady` is
  * set. */
 void reader_replace_definitions(struct changes_reader *r, struct wire in, struct wire steady);

@@ -57,6 +57,10 @@ static void apply_record(struct changes_reader *r, struct worker_link *l, struct
 		reader_apply_catalog(r, l, wire_section(in));
 		return;
 	}
+	if (type == CHANGES_ADDED) {
+		reader_apply_added(r, l, wire_section(in));
+		return;
+	}
 	if (type == CHANGES_REPLACED) {
 		reader_scan_partition(r, wire_u8(in));
 		return;

@@ -286,7 +286,7 @@ static void write_catalog(struct source *s, struct buf *out)
 	s->has_new_catalog = false;
 	if (indexes_refresh(&s->indexes, s->sh))
 		source_forget_versions(s);
-	indexes_write(&s->indexes, out);
+	indexes_write_change(&s->indexes, out);
 }
 
 static void write_batch(struct batch *b, struct wire scanned_ids)

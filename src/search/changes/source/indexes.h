@@ -23,7 +23,12 @@ struct indexes {
 	size_t count;
 	struct prefix *prefixes; /* sorted */
 	size_t prefix_count;
+	bool has_parents; /* the prefixes get them at the first lookup after a change */
 	uint64_t lookups;
+	/* Of the last refresh. */
+	uint64_t library_changes;
+	struct buf added; /* pointers to definitions */
+	bool has_only_grown;
 };
 
 /* Reads the definitions from the arena. Returns true if an index is gone. */
@@ -34,6 +39,8 @@ struct definition *indexes_find(const struct indexes *t, uint64_t id);
 struct definition *const *indexes_covering(struct indexes *t, struct arg key);
 /* Appends a CATALOG record. */
 void indexes_write(const struct indexes *t, struct buf *out);
+/* Appends a record for the last refresh, if the state before it has been written. */
+void indexes_write_change(const struct indexes *t, struct buf *out);
 /* Makes the next one include all bodies. */
 void indexes_forget_sent(struct indexes *t);
 
