@@ -824,6 +824,7 @@ EXTRA_DIST += \
 	tests/process/test_search_alter.py \
 	tests/process/test_search_changes.py \
 	tests/process/test_search_cursors.py \
+	tests/process/test_search_definitions.py \
 	tests/process/test_search_drop.py \
 	tests/process/test_search_memory.py \
 	tests/process/test_search_multi.py \

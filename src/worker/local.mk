@@ -49,6 +49,7 @@ src_worker_libworker_a_SOURCES = \
 	src/worker/request/feed_host.c \
 	src/worker/request/hold.c \
 	src/worker/request/index_args.c \
+	src/worker/request/index_broadcast.c \
 	src/worker/request/index_commands.c \
 	src/worker/request/index_keys.c \
 	src/worker/request/index_rights.c \

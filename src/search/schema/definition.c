@@ -191,6 +191,27 @@ struct schema *schema_alter(const struct schema *old, const struct arg *args, ui
 	return complete(&draft, parse_alter, (struct arguments){ args, count, error });
 }
 
+/* Returns the end of the stored form, from the path of this field on. */
+static struct arg stored_from(const struct schema *s, uint32_t field)
+{
+	const uint8_t *path = s->fields[field].path.ptr;
+	return (struct arg){ path, (uint32_t)(s->stored.ptr + s->stored.len - path) };
+}
+
+bool schema_is_altered_by(const struct schema *s, const struct arg *args, uint32_t count)
+{
+	struct search_error error;
+	struct schema draft = draft_of(s);
+	draft.field_count = draft.text_field_count = 0;
+	struct schema *added =
+		complete(&draft, parse_alter, (struct arguments){ args, count, &error });
+	const bool is_equal = added && added->field_count < s->field_count &&
+			      word_equals(stored_from(added, 0),
+					  stored_from(s, s->field_count - added->field_count));
+	schema_release(added);
+	return is_equal;
+}
+
 static struct schema *add_missing_fields(const struct schema *s, const struct schema *other)
 {
 	struct search_error error;

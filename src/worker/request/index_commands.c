@@ -10,6 +10,7 @@
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/replicated.h"
 #include "request/index_args.h"
+#include "request/index_broadcast.h"
 #include "request/index_keys.h"
 #include "request/index_rights.h"
 
@@ -91,6 +92,8 @@ static bool remove_entry(struct exec *x, const struct library *lib)
 static bool remove_aliases(struct exec *x, struct arg index)
 {
 	struct catalog_entry e;
+	if (scripts_of(x->sh)->alias_count == 0)
+		return true;
 	for (const struct library *lib = scripts_of(x->sh)->libraries, *next; lib; lib = next) {
 		next = lib->next;
 		if (catalog_read(lib, &e) && e.kind == CATALOG_ALIAS &&
@@ -239,7 +242,8 @@ static void run(struct exec *x)
 		return;
 	if (x->sh->page->scripts_lost != 0)
 		exec_error(x, "LOADING the shard is reloading its index definitions");
-	else if (index_rights_require(x) && commands[i].run(x))
+	else if (index_rights_require(x) &&
+		 (index_broadcast_accept(x, settings) || commands[i].run(x)))
 		resp_write_ok(x->reply);
 }
 

@@ -125,6 +125,8 @@ void schema_release(struct schema *s);
 
 /* Returns true if `s` equals `old` except for added fields. */
 bool schema_extends(const struct schema *s, const struct schema *old);
+/* Returns true if the last fields are exactly those that this FT.ALTER adds. */
+bool schema_is_altered_by(const struct schema *s, const struct arg *args, uint32_t count);
 /* Returns true if the key begins with one of the prefixes. */
 bool schema_covers(const struct schema *s, struct arg key);
 /* Returns the field with this name, or NULL. */
