@@ -48,7 +48,6 @@ static const enum settings_id agreed[] = {
 	SETTING_ID_rename_command,
 	SETTING_ID_replicate_users,
 	SETTING_ID_replication_factor_max,
-	SETTING_ID_reported_redis_version,
 	SETTING_ID_script_memory,
 	SETTING_ID_sentinel_auth,
 	SETTING_ID_sentinel_master_name,

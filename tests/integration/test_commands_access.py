@@ -223,7 +223,8 @@ def test_timeout(server):
     assert held.read() == "OK"
 
 
-@pytest.mark.parametrize("settings, version, number, of_modules", [({}, b"7.4.0", 0x070400, 80000),
+@pytest.mark.parametrize("settings, version, number, of_modules", [({}, b"8.8.0", 0x080800, 80800),
+                                                                   ({"reported-redis-version": "7.4.0"}, b"7.4.0", 0x070400, 80000),
                                                                    ({"reported-redis-version": "8.10.2"}, b"8.10.2", 0x080a02, 81002)])
 def test_the_reported_version(start, settings, version, number, of_modules):
     wire = start("one_shard", **settings).wire()

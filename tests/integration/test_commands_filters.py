@@ -190,6 +190,6 @@ def test_topk_finds_frequent_items_of_any_bytes(node):
 
 def test_the_module_is_listed(node):
     wire = node.wire(resp=3)
-    assert {b"name": b"bf", b"ver": 80000, b"path": b"", b"args": []} in wire("HELLO")[b"modules"]
-    assert b"module:name=bf,ver=80000," in wire("INFO")
+    assert {b"name": b"bf", b"ver": 80800, b"path": b"", b"args": []} in wire("HELLO")[b"modules"]
+    assert b"module:name=bf,ver=80800," in wire("INFO")
     assert len(wire("COMMAND", "LIST", "FILTERBY", "MODULE", "bf")) == 38

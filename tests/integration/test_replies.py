@@ -83,7 +83,7 @@ def same_keyspace(a, b):
 
 
 def same_but_modules(a, b):
-    return re.findall(rb"module:name=(\w+),ver=80000,", b) == module_names() and \
+    return re.findall(rb"module:name=(\w+),ver=80800,", b) == module_names() and \
         same_keyspace(*(re.sub(rb"module:.*\r\n", b"", x) for x in (a, b)))
 
 

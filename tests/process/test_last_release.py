@@ -35,6 +35,20 @@ def test_a_node_keeps_its_checkpoint_and_wal(make_cluster, released, tmp_path):
     assert node.stop() == 0
 
 
+def test_a_node_keeps_its_indexes_and_reports_the_new_version(make_cluster, released, tmp_path):
+    node = make_cluster(programs=link_programs(tmp_path / "programs", released), appendonly="yes")
+    client = node.client()
+    client.hset("key", "n", 1)
+    client.execute_command(*"FT.CREATE old SCHEMA n NUMERIC".split())
+    assert client.execute_command("FT.SEARCH", "old", "*", "NOCONTENT") == [1, "key"]
+    upgrade(node, is_in_place=True)
+    client = node.client()
+    client.execute_command(*"FT.CREATE new SCHEMA n NUMERIC".split())
+    assert [client.execute_command("FT.SEARCH", name, "*", "NOCONTENT") for name in ("old", "new")] == [[1, "key"]] * 2
+    assert client.info("server")["redis_version"] == "8.8.0"
+    assert node.stop() == 0
+
+
 def test_a_cache_is_upgraded_through_the_wal(make_cluster, released, tmp_path):
     node = make_cluster(programs=link_programs(tmp_path / "programs", released))
     client = node.client()

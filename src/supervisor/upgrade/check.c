@@ -26,6 +26,9 @@
 
 static bool is_reported(enum settings_id id)
 {
+	/* Its default rises with the releases, and no inherited state depends on it. */
+	if (id == SETTING_ID_reported_redis_version)
+		return false;
 	return (settings_flags(id) & (SETTING_IMMUTABLE | SETTING_SENSITIVE)) == SETTING_IMMUTABLE;
 }
 
