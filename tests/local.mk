@@ -816,6 +816,7 @@ EXTRA_DIST += \
 	tests/process/test_replica_prefix.py \
 	tests/process/test_replicated_users.py \
 	tests/process/test_request_memory.py \
+	tests/process/test_role_changes.py \
 	tests/process/test_script_cache.py \
 	tests/process/test_script_memory.py \
 	tests/process/test_script_pipeline.py \

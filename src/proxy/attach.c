@@ -32,6 +32,7 @@
 #include "persist/migrate.h"
 #include "persist/snapshot.h"
 #include "proxy.h"
+#include "pubsub/pubsub.h"
 #include "receive.h"
 #include "report/hotkeys.h"
 #include "routing/peer_wait.h"
@@ -152,8 +153,11 @@ static void take_config(const struct control_message *msg)
 {
 	transfer_settle(); /* a change of the users must reach every client */
 	save_review();     /* a change of appendonly has waited for their end */
+	const bool had_master = proxy.settings.replicaof[0] != '\0';
 	control_take_config(PROCFD_CONTROL, proxy.generation, msg, &proxy.settings, apply_settings,
 			    NULL);
+	if (proxy.is_going && had_master != (proxy.settings.replicaof[0] != '\0'))
+		messages_announce_role();
 }
 
 static void take_quarantine(const struct control_message *msg)

@@ -219,8 +219,9 @@ enum client_flag {
 	CLIENT_REPLY_SKIP_THIS = 1u << 5,
 	CLIENT_NO_EVICT = 1u << 6,
 	CLIENT_NO_TOUCH = 1u << 7,
-	CLIENT_DIRTY = 1u << 8,    /* on the list of clients to write to */
-	CLIENT_BARRIER = 1u << 10, /* its next command waits for the replies before it */
+	CLIENT_DIRTY = 1u << 8,       /* on the list of clients to write to */
+	CLIENT_SAW_REPLICA = 1u << 9, /* it was last told that this node is one: primary.h */
+	CLIENT_BARRIER = 1u << 10,    /* its next command waits for the replies before it */
 	CLIENT_AUTHENTICATED = 1u << 11,
 	CLIENT_HOLDS_OUTPUT = 1u << 15, /* more replies are about to come: write them together */
 	/* A command of its that may have to be sent again is under way: the next one waits. */

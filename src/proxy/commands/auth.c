@@ -165,12 +165,6 @@ void proxy_auth(struct client *c, uint32_t argc, const struct arg *argv)
 		reply_ok(c);
 }
 
-static bool is_replica(void)
-{
-	const struct mesh_routes *routes = primary_roles();
-	return proxy.settings.replicaof[0] || (routes != NULL && routes->primary[0] != 0);
-}
-
 static void reply_hello(struct client *c)
 {
 	struct buf *out = client_reply(c);
@@ -191,7 +185,8 @@ static void reply_hello(struct client *c)
 						 ? "cluster"
 						 : "standalone");
 		resp_write_bulk_str(out, "role");
-		resp_write_bulk_str(out, is_replica() ? "replica" : "master");
+		resp_write_bulk_str(out, primary_is_elsewhere() ? "replica" : "master");
+		primary_note_role_told(c);
 	}
 	resp_write_bulk_str(out, "modules");
 	if (c->is_sentinel)

@@ -1,9 +1,12 @@
 /* INFO [section …] */
 
+#include <string.h>
+
 #include "bulkhead/command/arg.h"
 #include "bulkhead/resp/writer.h"
 #include "commands.h"
 #include "proxy.h"
+#include "redirect/primary.h"
 #include "reply/reply.h"
 #include "reply/unsaved.h"
 #include "report/figures.h"
@@ -33,6 +36,8 @@ void proxy_info(struct client *c, uint32_t argc, const struct arg *argv)
 	struct buf text;
 	buf_init(&text);
 	info_write(stats_view(), argc, argv, extend, &text);
+	if (text.len > 0 && memmem(text.data, text.len, "\nrole:", strlen("\nrole:")) != NULL)
+		primary_note_role_told(c);
 	resp_write_verbatim(client_reply(c), c->resp, "txt", text.data, text.len);
 	client_reply_end(c);
 	buf_free(&text);

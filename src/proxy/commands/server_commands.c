@@ -9,6 +9,7 @@
 #include "commands/replicaof_commands.h"
 #include "control/relay.h"
 #include "proxy.h"
+#include "redirect/primary.h"
 #include "redirect/strong.h"
 #include "pubsub/monitor.h"
 #include "reply/reply.h"
@@ -63,6 +64,7 @@ void proxy_role(struct client *c, uint32_t argc, const struct arg *argv)
 	} else {
 		write_master_role(out);
 	}
+	primary_note_role_told(c);
 	client_reply_end(c);
 }
 

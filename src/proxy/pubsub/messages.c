@@ -186,6 +186,24 @@ uint64_t messages_give(enum channel_kind kind, unsigned shard, const struct arg 
 	return deliver_to_all(&m);
 }
 
+/* Patterns do not get it: their subscribers expect only what somebody has published. */
+void messages_announce_role(void)
+{
+	static const char channel[] = "__Booksleeve_MasterChanged";
+	static struct forms f;
+	const struct audience *a = audience_find(CHANNEL_EXACT, channel, sizeof(channel) - 1);
+	if (a == NULL)
+		return;
+	const struct message m = { .kind = CHANNEL_EXACT,
+				   .shard = (unsigned)__builtin_ctzll(a->shards),
+				   .channel = channel,
+				   .channel_len = a->len,
+				   .bytes = "*", /* any server may have changed */
+				   .len = 1,
+				   .place = PUSH_LAST };
+	(void)deliver(a, &m, &f);
+}
+
 /* The write becomes durable if the disk recovers, so its subscribers must learn that they have
  * missed something. */
 static void withhold(const struct message *m)

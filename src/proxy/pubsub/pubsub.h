@@ -62,6 +62,9 @@ void messages_take(struct shard_link *l, const struct reply_head *head, const ui
 /* Gives the message to this proxy's clients that get it from that shard. Returns how many. */
 uint64_t messages_give(enum channel_kind kind, unsigned shard, const struct arg *channel,
 		       const struct arg *message);
+/* Tells this proxy's StackExchange.Redis clients, on their own channel, that the node has another
+ * role. */
+void messages_announce_role(void);
 /* The shard may have an empty dataset. */
 void messages_shard_is_up(struct shard_link *l);
 /* l->is_emptied, and replies have been taken out. */

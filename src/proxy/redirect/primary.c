@@ -1,6 +1,7 @@
 #include "redirect/primary.h"
 
 #include <poll.h>
+#include <string.h>
 
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/log.h"
@@ -8,6 +9,7 @@
 #include "bulkhead/redis_cluster/footprint.h"
 #include "holds.h"
 #include "multi/transaction.h"
+#include "pubsub/pubsub.h"
 #include "redirect/redirect.h"
 #include "redirect/strong.h"
 #include "reply/outage.h"
@@ -46,6 +48,19 @@ const struct mesh_routes *primary_roles(void)
 		return NULL;
 	const struct mesh_routes *routes = &redirect_topology()->routes;
 	return routes->has_primary ? routes : NULL;
+}
+
+bool primary_is_elsewhere(void)
+{
+	const struct mesh_routes *routes = primary_roles();
+	return proxy.settings.replicaof[0] || (routes != NULL && routes->primary[0] != 0);
+}
+
+void primary_note_role_told(struct client *c)
+{
+	c->flags &= ~(uint32_t)CLIENT_SAW_REPLICA;
+	if (primary_is_elsewhere())
+		c->flags |= CLIENT_SAW_REPLICA;
 }
 
 void primary_order(enum failover_order order, unsigned node_id, uint64_t timeout_ms)
@@ -125,6 +140,50 @@ static void end_departed_clients(void)
 	}
 }
 
+static bool has_sentinels(const struct mesh_routes *routes)
+{
+	for (unsigned node = 1; node < routes->node_count; node++) {
+		if (routes->node[node].endpoint.sentinel_port != 0)
+			return true;
+	}
+	return proxy.settings.sentinel_port != 0;
+}
+
+/* Returns true if a client that was told "replica" gains nothing from a new connection. One whose
+ * write is waiting here already takes this node for the primary. A subscriber cannot write in
+ * RESP2. The others are bulkheadctl and Redis replicas. */
+static bool outlasts_promotion(const struct client *c)
+{
+	const struct command *held = c->is_holding ? c->last_command : NULL;
+	if (held != NULL && ((held->flags & (CMD_WRITE | CMD_SCRIPT)) || held->id == COMMAND_exec))
+		return true;
+	return (c->resp == 2 && pubsub_is_on(c)) || c->is_unix ||
+	       (c->flags & (CLIENT_IMPORTS | CLIENT_TAKES_RDB));
+}
+
+/* Redis Sentinel disconnects the clients of the replica that it promotes, and Sentinel clients may
+ * rely on that to read the role again. StackExchange.Redis needs it without Sentinel too: it
+ * ignores an announcement while it reacts to the loss of the old primary (ADR 263).
+ *
+ * Returns true if the clients need no announcement besides. */
+static bool disconnect_misinformed(const struct topology *t)
+{
+	const bool is_expected = has_sentinels(&t->routes);
+	bool has_ended_any = false;
+	list_each_safe (it, &proxy.clients) {
+		struct client *c = list_container(it, struct client, all);
+		if (!(c->flags & CLIENT_SAW_REPLICA))
+			continue;
+		c->flags &= ~(uint32_t)CLIENT_SAW_REPLICA;
+		if ((is_expected || strstr(c->lib_name, "SE.Redis") != NULL) &&
+		    !outlasts_promotion(c)) {
+			client_end(c);
+			has_ended_any = true;
+		}
+	}
+	return is_expected || has_ended_any;
+}
+
 static void review_role(const struct topology *t)
 {
 	const struct route_node *primary = routes_sole_primary(&t->routes);
@@ -132,6 +191,10 @@ static void review_role(const struct topology *t)
 	if (!t->routes.has_primary || primary == t->routes.node) {
 		if (!proxy.page->was_writer)
 			end_departed_clients();
+		/* Never both: StackExchange.Redis would take the node for unresponsive if the
+		 * connection ended during the check that the announcement starts. */
+		if (!disconnect_misinformed(t) && !proxy.page->was_writer)
+			messages_announce_role();
 		proxy.page->was_writer = true;
 		proxy.page->has_led = t->routes.has_primary;
 	} else if (proxy.page->was_writer &&

@@ -19,6 +19,11 @@ bool primary_holds(const struct client *c, const struct command *cmd, uint32_t a
 
 /* Returns the routes if the node is the primary or a replica of all keys, and else NULL. */
 const struct mesh_routes *primary_roles(void);
+/* Returns true if the node calls itself a replica, in a cluster or under replicaof. */
+bool primary_is_elsewhere(void);
+/* The client is being told the node's role. If that is "replica", it may be disconnected when the
+ * node is promoted. */
+void primary_note_role_told(struct client *c);
 /* Passes an order to gossip. The successor is that node, or with 0 the best one. */
 void primary_order(enum failover_order order, unsigned node_id, uint64_t timeout_ms);
 /* The client has been sent that error. */
