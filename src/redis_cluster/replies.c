@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/num.h"
 #include "bulkhead/resp/writer.h"
@@ -212,7 +213,8 @@ static void write_shards(const struct cluster_query *q)
 	resp_insert_head(q->out, at, q->resp, '*', count);
 }
 
-/* The node-id stands in for the configuration epoch, which tools expect to be unique. */
+/* The node-id stands in for the configuration epoch, which tools expect to be unique. A node that
+ * is its own `master` is described as its alias. */
 static void describe_node(const struct cluster_query *q, unsigned node, unsigned master,
 			  struct buf *text)
 {
@@ -223,25 +225,44 @@ static void describe_node(const struct cluster_query *q, unsigned node, unsigned
 					     ? (struct cluster_id){ "-" }
 					     : cluster_id_of(q->topology, "node", master);
 	topology_slot_map(q->topology, &(struct caller){ 0 }, map);
-	buf_printf(text, "%s %s:%u@%u%s%s ", cluster_id_of(q->topology, "node", node).text, e.host,
+	const bool is_alias = master == node;
+	buf_printf(text, "%s %s:%u@%u%s%s ",
+		   cluster_id_of(q->topology, is_alias ? "alias" : "node", node).text, e.host,
 		   caller_port(&q->caller, &e), e.peer_port, e.hostname[0] != '\0' ? "," : "",
 		   e.hostname);
-	buf_printf(text, "%s%s%s%s %s 0 0 %u %s", node == 0 ? "myself," : "",
+	buf_printf(text, "%s%s%s%s %s 0 0 %u %s", node == 0 && !is_alias ? "myself," : "",
 		   master == ROUTE_NONE ? "master" : "slave", n->is_up ? "" : ",fail",
 		   e.host[0] != '\0' ? "" : ",noaddr", of.text, n->node_id,
 		   n->is_up ? "connected" : "disconnected");
-	for (struct range r = { 0 }; next_range(map, &r);) {
+	for (struct range r = { 0 }; !is_alias && next_range(map, &r);) {
 		if (r.node == node)
 			buf_printf(text, " %u-%u", r.first, r.last);
 	}
 	buf_append_str(text, "\n");
 }
 
+/* With ReadFrom.REPLICA, Lettuce fails the reads for a master without a replica. So it is shown an
+ * alias of each such master as that replica. Another node would not do: Lettuce sends SCAN there
+ * too, and would get that node's keys. Other clients keep one role for each address. */
+static bool needs_aliases(const struct caller *caller)
+{
+	return caller->library != NULL && strstr(caller->library, "Lettuce") != NULL;
+}
+
 static void describe_nodes(const struct cluster_query *q, struct buf *text)
 {
-	const struct roles roles = roles_of(q->topology);
-	for (unsigned node = 0; node < q->topology->routes.node_count; node++)
+	const bool has_aliases = needs_aliases(&q->caller);
+	const unsigned count = q->topology->routes.node_count;
+	struct roles roles = roles_of(q->topology);
+	/* A node without slots lists no keys. In strong mode it refuses the SCAN instead. */
+	if (has_aliases && !cluster_mode(q->topology->settings).has_one_role)
+		memset(roles.master, ROUTE_NONE, sizeof(roles.master));
+	for (unsigned node = 0; node < count; node++)
 		describe_node(q, node, roles.master[node], text);
+	for (unsigned node = 0; has_aliases && node < count; node++) {
+		if (roles.master[node] == ROUTE_NONE && count_replicas(&roles, node) == 0)
+			describe_node(q, node, node, text);
+	}
 }
 
 /* As in Redis without cluster-require-full-coverage, the state is "ok" while any slot is served:

@@ -23,6 +23,7 @@ struct caller {
 	const char *local; /* the address that it reached, as "ip:port" or "[ip]:port"; or NULL */
 	const char *peer;  /* its own address, likewise */
 	bool is_tls;
+	const char *library; /* from CLIENT SETINFO; or NULL */
 };
 
 /* Both pointers must stay valid. Until gossip publishes routes, the node appears to be alone: with

@@ -66,7 +66,8 @@ struct caller redirect_caller(const struct client *c)
 {
 	return (struct caller){ .local = c->is_unix ? NULL : c->local,
 				.peer = c->is_unix ? NULL : c->peer,
-				.is_tls = c->tls != NULL };
+				.is_tls = c->tls != NULL,
+				.library = c->lib_name };
 }
 
 /* Returns true if any node with a copy of the keys may run the command. */
