@@ -164,7 +164,8 @@ const char *query_command_docs(const struct query *q)
 	struct map m = map_begin(q->out, q->resp);
 	for (unsigned id = 0; q->argc == 2 && id < COMMAND__COUNT; id++) {
 		const struct command *cmd = &command_table[id];
-		if (cmd->parent >= 0 || (cmd->flags & CMD_INTERNAL) || command_is_disabled(cmd))
+		if (cmd->parent >= 0 || (cmd->flags & CMD_INTERNAL) || command_is_disabled(cmd) ||
+		    !query_offers(q, cmd))
 			continue;
 		write_docs(m.out, q->resp, cmd);
 		m.pairs++;
@@ -176,7 +177,7 @@ const char *query_command_docs(const struct query *q)
 		}
 		const struct command *cmd =
 			command_by_current_name((const char *)q->argv[i].ptr, q->argv[i].len);
-		if (!cmd)
+		if (!query_offers(q, cmd))
 			continue;
 		write_docs(m.out, q->resp, cmd);
 		m.pairs++;

@@ -372,9 +372,10 @@ static void write_info(struct buf *out, int resp, const struct command *cmd)
 	write_subcommands(out, resp, cmd);
 }
 
-static bool is_top_level(const struct command *cmd)
+static bool is_top_level(const struct query *q, const struct command *cmd)
 {
-	return cmd->parent < 0 && !(cmd->flags & CMD_INTERNAL) && !command_is_disabled(cmd);
+	return cmd->parent < 0 && !(cmd->flags & CMD_INTERNAL) && !command_is_disabled(cmd) &&
+	       query_offers(q, cmd);
 }
 
 static void reply_all(const struct query *q)
@@ -382,7 +383,7 @@ static void reply_all(const struct query *q)
 	struct buf *out = q->out;
 	size_t n = 0, at = out->len;
 	for (unsigned id = 0; id < COMMAND__COUNT; id++) {
-		if (is_top_level(&command_table[id])) {
+		if (is_top_level(q, &command_table[id])) {
 			write_info(out, q->resp, &command_table[id]);
 			n++;
 		}
@@ -412,7 +413,7 @@ const char *query_command_info(const struct query *q)
 		}
 		const struct command *cmd =
 			command_by_current_name((const char *)q->argv[i].ptr, q->argv[i].len);
-		if (cmd)
+		if (query_offers(q, cmd))
 			write_info(out, q->resp, cmd);
 		else
 			resp_write_nil(out, q->resp);
@@ -426,7 +427,7 @@ const char *query_command_count(const struct query *q)
 {
 	int64_t n = 0;
 	for (unsigned id = 0; id < COMMAND__COUNT; id++)
-		n += is_top_level(&command_table[id]);
+		n += is_top_level(q, &command_table[id]);
 	resp_write_int(q->out, n);
 	return NULL;
 }
@@ -484,7 +485,7 @@ const char *query_command_list(const struct query *q)
 	size_t n = 0, at = out->len;
 	for (unsigned id = 0; id < COMMAND__COUNT; id++) {
 		const struct command *cmd = &command_table[id];
-		if (!command_is_disabled(cmd) &&
+		if (!command_is_disabled(cmd) && query_offers(q, cmd) &&
 		    is_listed(cmd, filter, q->argc == 5 ? &q->argv[4] : NULL, &pattern)) {
 			resp_write_bulk_str(out, cmd->name);
 			n++;
@@ -516,7 +517,7 @@ static const char *reply_keys(const struct query *q, bool with_flags)
 	const char *error = NULL, *no_keys = "ERR The command has no key arguments";
 	bool unknown_sub = false;
 	const struct command *cmd = command_find(q->argc - 2, q->argv + 2, &unknown_sub);
-	if (!cmd || unknown_sub)
+	if (!query_offers(q, cmd) || unknown_sub)
 		return "ERR Invalid command specified";
 	if ((cmd->first_key == 0 && !cmd->find_keys) || (cmd->key_flags & KEY_NOT_KEY))
 		return no_keys;

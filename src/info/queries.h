@@ -9,4 +9,10 @@
 QUERY_ROWS(DECLARE_QUERY)
 #undef DECLARE_QUERY
 
+/* Returns true if COMMAND may describe `cmd`, which can be NULL. */
+static inline bool query_offers(const struct query *q, const struct command *cmd)
+{
+	return cmd != NULL && (q->is_offered == NULL || q->is_offered(cmd));
+}
+
 #endif

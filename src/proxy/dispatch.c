@@ -497,18 +497,20 @@ __attribute__((noinline)) static enum dispatch_result check_owner(struct client 
 
 __attribute__((noinline)) static enum dispatch_result run_as_sentinel(struct client *c,
 								      const struct command *cmd,
+								      bool unknown_sub,
 								      uint32_t argc,
 								      const struct arg *argv)
 {
-	const bool is_client = cmd && (cmd->id == COMMAND_client || cmd->parent == COMMAND_client);
-	if (sentinel_knows(cmd, &argv[0]) && (!cmd || command_arity_ok(cmd, argc)))
-		sentinel_run(c, cmd, argc, argv);
-	else if (sentinel_knows(cmd, &argv[0]) || (is_client && argc == 1))
+	if (!sentinel_knows(cmd, &argv[0])) {
+		if (!is_http(c, &argv[0]))
+			unknown_command(c, argc, argv);
+	} else if (unknown_sub) {
+		unknown_subcommand(c, cmd, argv);
+	} else if (cmd && !command_arity_ok(cmd, argc)) {
 		wrong_arity(c, cmd);
-	else if (is_client)
-		unknown_subcommand(c, &command_table[COMMAND_client], argv);
-	else if (!is_http(c, &argv[0]))
-		unknown_command(c, argc, argv);
+	} else {
+		sentinel_run(c, cmd, argc, argv);
+	}
 	return DISPATCH_DONE;
 }
 
@@ -553,7 +555,7 @@ static enum dispatch_result validate(struct client *c, struct call *call)
 	    (cmd ? cmd->id != COMMAND_quit : c->is_sentinel && sentinel_knows(cmd, &argv[0])))
 		return await_users(c);
 	if (__builtin_expect(c->is_sentinel, 0))
-		return run_as_sentinel(c, cmd, argc, argv);
+		return run_as_sentinel(c, cmd, unknown_sub, argc, argv);
 	if (!cmd) {
 		if (!is_http(c, &argv[0]))
 			unknown_command(c, argc, argv);

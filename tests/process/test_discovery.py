@@ -82,8 +82,12 @@ def test_replies_are_those_of_redis_sentinel(make):
     primary.redis.response_callbacks.clear()
     names = {name.split("|")[0] for name in primary.redis.execute_command("COMMAND", "LIST")}
     known = {name for name in names if "unknown command" not in str(ask(primary, name))}
-    assert known == set("auth client hello info ping psubscribe punsubscribe quit role subscribe unsubscribe".split())
-    assert ask(primary, "CLIENT", "KILL", "TYPE", "normal") == "unknown subcommand 'KILL'. Try CLIENT HELP."
+    assert known == set("acl auth client command hello info ping psubscribe publish punsubscribe quit role shutdown "
+                        "subscribe unsubscribe".split())
+    assert {row[0] for row in ask(primary, "COMMAND")} == set(ask(primary, "COMMAND", "DOCS")[::2]) == known
+    assert ask(primary, "COMMAND", "COUNT") == len(known)
+    assert set(ask(primary, "COMMAND", "LIST")) == {name for name in primary.redis.execute_command("COMMAND", "LIST")
+                                                    if name.split("|")[0] in known}
     with pytest.raises(redis.ResponseError, match="unknown command"):
         primary.redis.execute_command("SENTINEL", "MASTERS")
 

@@ -1,5 +1,6 @@
 """What Sentinel clients and monitoring tools send, and what they read from the replies. Each is named beside its exchange."""
 import contextlib
+import json
 import os
 import re
 import signal
@@ -11,7 +12,7 @@ import harness
 import monitoring
 from harness import await_event, is_closed, receive, receive_line, resp
 from support.discovery import NAME, ask, await_primary, connect, start
-from support.failover import ask as send, call, connection
+from support.failover import ask as send, await_spread, call, connection, fail_over, owner_of
 
 WHERE = ("SENTINEL", "GET-MASTER-ADDR-BY-NAME", NAME)
 PATIENT = {"writers": "primary", "down_after_milliseconds": 120000}  # so that a loaded machine causes no failover
@@ -85,6 +86,97 @@ def test_exchanges_of_clients_and_exporters(make_mesh):
         # Lettuce matches the start of +switch-master, and "@ NAME " in the others.
         heard = receive(events, lambda data: f"@ {NAME} localhost 7".encode() in data)
         assert f"\n{NAME} 127.0.0.1 {primary.port} localhost 7\r".encode() in heard
+
+
+def test_the_port_answers_what_redis_sentinel_answers(make_mesh):
+    """The replies are those of Redis Sentinel 8.8."""
+    (node,) = start(make_mesh([1], start=False, writers="primary"))
+    await_primary([node])
+    for text, reply in [("ACL WHOAMI", "default"), ("CLIENT GETREDIR", -1), ("CLIENT UNBLOCK 1", 0), ("CLIENT REPLY ON", "OK"),
+                        ("CLIENT TRACKINGINFO", ["flags", ["off"], "redirect", -1, "prefixes", []]), ("COMMAND INFO get", [None]),
+                        ("COMMAND DOCS get", []), ("COMMAND GETKEYS get k", "Invalid command specified"),
+                        ("COMMAND GETKEYSANDFLAGS ping k", "The command has no key arguments"),
+                        ("COMMAND LIST FILTERBY PATTERN pi*", ["ping"]), ("SENTINEL PENDING-SCRIPTS", []), ("SENTINEL FLUSHCONFIG", "OK"),
+                        ("SENTINEL RESET *", 1), ("SENTINEL RESET other", 0),
+                        ("SENTINEL RESET", "wrong number of arguments for 'sentinel|reset' command"),
+                        ("ACL", "wrong number of arguments for 'acl' command"), ("ACL x", "unknown subcommand 'x'. Try ACL HELP."),
+                        ("COMMAND x", "unknown subcommand 'x'. Try COMMAND HELP."), ("CLIENT x", "unknown subcommand 'x'. Try CLIENT HELP.")]:
+        assert ask(node, *text.split()) == reply, text
+    assert all(ask(node, word, "HELP")[0].startswith(f"{word} <subcommand>") for word in ("ACL", "CLIENT", "COMMAND"))
+    assert len(ask(node, "ACL", "GENPASS")) == 64 and "admin" in ask(node, "ACL", "CAT")
+    assert " cmd=client|info user=default " in ask(node, "CLIENT", "INFO")
+    assert raw(node, ["CLIENT", "REPLY", "SKIP"], ["PING", "a"], ["PING", "b"]) == b"$1\r\nb\r\n+OK\r\n"
+    assert "monitor each other" in ask(node, "SENTINEL", "REMOVE", NAME)
+
+
+def test_the_port_reaches_nothing_of_the_data_ports(make_mesh):
+    (node,) = start(make_mesh([1], start=False, writers="primary", proxies=2))
+    await_primary([node])
+    with connection(node.port) as data, connect(node, "sentinel_port") as watcher:
+        send(data, "ACL", "SETUSER", "app", "on", ">pw", "+@read")
+        send(data, "CLIENT", "SETNAME", "shop")
+        own = dict(field.split("=", 1) for field in send(data, "CLIENT", "INFO").split())
+        watcher.sendall(resp("CLIENT", "SETNAME", "watcher"))
+        receive_line(watcher)
+        listed = ask(node, "CLIENT", "LIST")
+        assert "name=watcher" in listed and "name=shop" not in listed and ask(node, "CLIENT", "LIST", "ID", own["id"]) == ""
+        assert ask(node, "CLIENT", "KILL", "ID", own["id"]) == 0 and ask(node, "CLIENT", "KILL", own["addr"]) == "No such client"
+        for words in ["LIST"], ["KILL", "TYPE", "normal"]:
+            assert "no permissions" in ask(node, "CLIENT", *words, username="app", password="pw")
+        for text in ("ACL SETUSER x on", "ACL DELUSER app", "ACL LIST", "ACL USERS", "ACL GETUSER app", "ACL LOG", "ACL LOAD", "ACL SAVE",
+                     "ACL DRYRUN app GET k", "CLIENT PAUSE 100000", "CLIENT UNPAUSE", "PUBLISH news text", "SHUTDOWN"):
+            assert "concerns the whole node" in ask(node, *text.split()), text
+        assert ask(node, "CLIENT", "KILL", "TYPE", "normal") >= 1 and is_closed(watcher)
+        assert send(data, "CLIENT", "GETNAME") == "shop" and send(data, "ACL", "USERS") == ["app", "default"]
+
+
+def test_sentinel_failover_is_in_the_audit_log(make_mesh):
+    mesh = start(make_mesh([1, 1], start=False, audit_log="audit.json", **PATIENT))
+    old = await_primary(mesh)
+    (node,) = set(mesh) - {old}
+    node.redis.execute_command("ACL SETUSER app on >pw +@read")
+    assert "no permissions" in ask(node, "SENTINEL", "FAILOVER", NAME, username="app", password="pw")
+    node.redis.config_set("sentinel-requirepass", "own")
+    assert ask(node, "SENTINEL", "FAILOVER", NAME, password="own") == "OK"
+    node.stop()
+    events = [json.loads(line) for line in (node.directory / "audit.json").read_text().splitlines()]
+    failovers = [event for event in events if event["action"] == "failover"]
+    assert [(event["event"], event["user"], event["result"]) for event in failovers] == [
+        ("denial", "app", "denied"), ("command", "app", "failed"), ("command", "(sentinel)", "ok")]
+    assert all(event["address"].startswith("127.0.0.1:") for event in failovers)
+
+
+@pytest.mark.parametrize("has_idle_node", [False, True])
+def test_lettuce_finds_a_replica_for_every_master(make_mesh, has_idle_node):
+    """With ReadFrom.REPLICA it sends READONLY, reads and SCAN to a line of CLUSTER NODES that names the slot's master."""
+    def lines(link):
+        return [line.split() for line in send(link, "CLUSTER", "NODES").splitlines()]
+
+    mesh = make_mesh([1, 1, 1], cluster_enabled="yes", **PATIENT)
+    await_spread(mesh)
+    keys = {f"k{i}" for i in range(20)}
+    if has_idle_node:
+        fail_over(mesh[2])
+        await_event("it has no slots", lambda: all("slave" in call(node, "CLUSTER", "NODES") for node in mesh), every=0.02)
+    with connection(mesh[0].port) as link:
+        assert len(lines(link)) == 3
+        send(link, "CLIENT", "SETINFO", "LIB-NAME", "Lettuce(spring-data-redis_v3.5)")
+        shown = lines(link)
+    masters = shown[:3]
+    assert [line[2] for line in masters] == ["myself,master", "master", "master"] and len({line[0] for line in shown}) == 6
+    for key in keys:
+        assert call(owner_of(mesh, key), "SET", key, key) == "OK"
+    found = []
+    for master in masters:
+        (replica,) = (line for line in shown if line[3] == master[0])
+        assert replica[2] == "slave" and replica[7:] == ["connected"]
+        with connection(int(replica[1].split("@")[0].split(":")[1])) as link:
+            assert send(link, "READONLY") == "OK"
+            its = send(link, "KEYS", "*")
+            assert [send(link, "GET", key) for key in its] == its
+            assert all(f":{owner_of(mesh, key).port}@" in master[1] for key in its)
+            found += its
+    assert sorted(found) == sorted(keys)
 
 
 def test_a_node_that_is_cut_off(make_mesh):

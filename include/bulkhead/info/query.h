@@ -17,6 +17,8 @@ struct query {
 	int resp;
 	uint32_t argc;
 	const struct arg *argv;
+	/* COMMAND describes only the commands for which this returns true. NULL: all. */
+	bool (*is_offered)(const struct command *cmd);
 };
 
 /* Appends the reply to q->out and returns NULL, or returns a static error text and appends nothing.

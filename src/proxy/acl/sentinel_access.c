@@ -26,7 +26,7 @@ const struct user *sentinel_access_login(const struct arg *name, const struct ar
 	const struct acl_user holder = { .passwords = &hash, .password_count = 1 };
 	if (!acl_user_has_password(&holder, password) || acl_compare(name, &default_name) != 0)
 		return NULL;
-	return with_rules(&admin, "on +failover");
+	return with_rules(&admin, "on +failover +client|list +client|kill");
 }
 
 const struct user *sentinel_access_guest(void)

@@ -222,6 +222,7 @@ static struct client_filter *parse_filter(struct client *c, uint32_t argc, const
 	copy_ids(&argv[p.first_id[false]], ids, f->ids);
 	copy_ids(&argv[p.first_id[true]], excluded, f->ids + ids);
 	f->skip_id = p.skips_me ? c->public_id : 0;
+	f->is_for_sentinels = c->is_sentinel;
 	return f;
 }
 
@@ -312,8 +313,10 @@ void proxy_client_kill(struct client *c, uint32_t argc, const struct arg *argv)
 		is_address ? mem_calloc(1, sizeof(*f)) : parse_filter(c, argc, argv, true);
 	if (!f)
 		return;
-	if (is_address)
+	if (is_address) {
 		set_text(&f->is[PROPERTY_ADDR], &argv[2]);
+		f->is_for_sentinels = c->is_sentinel;
+	}
 	relay_ask(c, RELAY_CLIENT_KILL, f, filter_bytes(f),
 		  is_address ? kill_address_done : kill_done);
 	mem_free(f);

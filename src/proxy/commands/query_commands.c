@@ -22,8 +22,8 @@ static void answer(struct client *c, enum command_id id, uint32_t argc, const st
 		 cluster_mode(&proxy.settings).reads_need_primary)
 		resp_write_ok(&out);
 	else
-		error = query_answer(id,
-				     &(struct query){ stats_view(), &out, c->resp, argc, argv });
+		error = query_answer(id, &(struct query){ stats_view(), &out, c->resp, argc, argv,
+							  NULL });
 	if (error) {
 		client_error(c, error);
 		buf_free(&out);

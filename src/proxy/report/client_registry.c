@@ -201,7 +201,8 @@ static bool fits(const struct client_filter *f, const struct client *c)
 		    (f->is_not[p].is_given && meets(c, p, &f->is_not[p], excluded)))
 			return false;
 	}
-	return c->public_id != f->skip_id && !is_gone(c);
+	return c->public_id != f->skip_id && !is_gone(c) &&
+	       (c->is_sentinel || !f->is_for_sentinels);
 }
 
 void client_list(const struct client_filter *f, struct buf *out)

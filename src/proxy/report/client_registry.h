@@ -47,7 +47,8 @@ struct client_condition {
 /* Question of RELAY_CLIENT_LIST, whose answer is text, and of RELAY_CLIENT_KILL, whose answer is a
  * u64: how many. A client fits if it meets all conditions of `is` and none of `is_not`. */
 struct client_filter {
-	uint64_t skip_id; /* never this one; 0: none is skipped */
+	uint64_t skip_id;          /* never this one; 0: none is skipped */
+	uint64_t is_for_sentinels; /* not 0: only the clients of sentinel-port */
 	struct client_condition is[PROPERTY__COUNT], is_not[PROPERTY__COUNT];
 	uint64_t ids[]; /* those of `is`, then those of `is_not`; each part is sorted */
 };

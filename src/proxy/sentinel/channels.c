@@ -108,7 +108,8 @@ void channels_unsubscribe(struct client *c, bool is_pattern, uint32_t count,
 	}
 }
 
-/* Every command of this port is answered at once, so no reply can be overtaken. */
+/* Only the reply to CLIENT LIST or KILL can be overtaken. A subscriber needs RESP3 for those, and
+ * so can tell a message from a reply. */
 void channels_deliver(struct client *c, const char *channel, const char *message)
 {
 	const size_t len = strlen(channel);

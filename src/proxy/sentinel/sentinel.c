@@ -3,8 +3,10 @@
 #include <inttypes.h>
 
 #include "bulkhead/command/permission.h"
+#include "bulkhead/info/query.h"
 #include "bulkhead/resp/writer.h"
 #include "acl/sentinel_access.h"
+#include "acl/users.h"
 #include "commands/commands.h"
 #include "commands/table.h"
 #include "pubsub/pubsub.h"
@@ -112,31 +114,93 @@ static void accept_option(struct client *c, uint32_t argc, const struct arg *arg
 	reply_ok(c);
 }
 
+/* No command of this port blocks. */
+static void unblock(struct client *c, uint32_t argc, const struct arg *argv)
+{
+	(void)argc;
+	(void)argv;
+	reply_int(c, 0);
+}
+
+/* Redis Sentinel has its own users, clients and process. Here they are those of the data ports. */
+static void refuse(struct client *c, uint32_t argc, const struct arg *argv)
+{
+	(void)argc;
+	(void)argv;
+	client_errorf(c, "ERR '%s' concerns the whole node; send it to the data port",
+		      c->last_command->name);
+}
+
+static bool is_offered(const struct command *cmd);
+
+static void answer_command(struct client *c, uint32_t argc, const struct arg *argv)
+{
+	struct buf out = { 0 };
+	const struct query q = { NULL, &out, c->resp, argc, argv, is_offered };
+	const char *error = query_answer(c->last_command->id, &q);
+	if (error != NULL) {
+		client_error(c, error);
+	} else {
+		buf_append(client_reply(c), out.data, out.len);
+		client_reply_end(c);
+	}
+	buf_free(&out);
+}
+
+/* A subcommand without a row has its parent's handler. */
 static const proxy_command_fn handlers[COMMAND__COUNT] = {
+	[COMMAND_acl] = refuse,
+	[COMMAND_acl_cat] = proxy_acl_cat,
+	[COMMAND_acl_genpass] = proxy_acl_genpass,
+	[COMMAND_acl_help] = proxy_acl_help,
+	[COMMAND_acl_whoami] = proxy_acl_whoami,
 	[COMMAND_auth] = proxy_auth,
+	[COMMAND_client] = refuse,
 	[COMMAND_client_caching] = accept_option,
 	[COMMAND_client_capa] = accept_option,
 	[COMMAND_client_getname] = proxy_client_getname,
+	[COMMAND_client_getredir] = proxy_client_getredir,
+	[COMMAND_client_help] = proxy_client_help,
 	[COMMAND_client_id] = proxy_client_id,
+	[COMMAND_client_info] = proxy_client_info,
+	[COMMAND_client_kill] = proxy_client_kill, /* these two see only this port's clients */
+	[COMMAND_client_list] = proxy_client_list,
 	[COMMAND_client_no_evict] = accept_option,
 	[COMMAND_client_no_touch] = accept_option,
+	[COMMAND_client_reply] = proxy_client_reply,
 	[COMMAND_client_setinfo] = proxy_client_setinfo,
 	[COMMAND_client_setname] = proxy_client_setname,
 	[COMMAND_client_tracking] = accept_option,
+	[COMMAND_client_trackinginfo] = proxy_client_trackinginfo,
+	[COMMAND_client_unblock] = unblock,
+	[COMMAND_command] = answer_command,
 	[COMMAND_hello] = answer_hello,
 	[COMMAND_info] = answer_info,
 	[COMMAND_ping] = proxy_ping,
 	[COMMAND_psubscribe] = subscribe,
+	[COMMAND_publish] = refuse,
 	[COMMAND_punsubscribe] = unsubscribe,
 	[COMMAND_quit] = proxy_quit,
 	[COMMAND_role] = answer_role,
+	[COMMAND_shutdown] = refuse,
 	[COMMAND_subscribe] = subscribe,
 	[COMMAND_unsubscribe] = unsubscribe,
 };
 
+static proxy_command_fn handler_of(const struct command *cmd)
+{
+	return handlers[cmd->id] == NULL && cmd->parent >= 0 ? handlers[cmd->parent]
+							     : handlers[cmd->id];
+}
+
+static bool is_offered(const struct command *cmd)
+{
+	return handler_of(cmd) != NULL;
+}
+
 bool sentinel_knows(const struct command *cmd, const struct arg *name)
 {
-	return cmd != NULL ? handlers[cmd->id] != NULL : arg_is(name, "sentinel");
+	return cmd != NULL ? is_offered(cmd) : arg_is(name, "sentinel");
 }
 
 void sentinel_run(struct client *c, const struct command *cmd, uint32_t argc,
@@ -148,8 +212,10 @@ void sentinel_run(struct client *c, const struct command *cmd, uint32_t argc,
 		row.name = "sentinel";
 	const struct permissions may = { .is_authenticated = !auth_is_missing(c) };
 	const char *error = permission_refusal(&may, &row);
+	if (error == NULL && (row.id == COMMAND_client_kill || row.id == COMMAND_client_list))
+		error = users_refusal(c, cmd, argc, argv);
 	if (error != NULL)
 		client_error(c, error);
 	else if (!pubsub_refuses(c, &row))
-		(cmd != NULL ? handlers[cmd->id] : subcommands_run)(c, argc, argv);
+		(cmd != NULL ? handler_of(cmd) : subcommands_run)(c, argc, argv);
 }

@@ -150,6 +150,20 @@ static void run_failover(struct client *c, const struct topology *t)
 	audit_end(c);
 }
 
+static void answer_scripts(struct client *c, const struct topology *t)
+{
+	(void)t;
+	resp_write_array_head(client_reply(c), 0);
+	client_reply_end(c);
+}
+
+/* The members keep their state on disk as it changes. */
+static void run_flushconfig(struct client *c, const struct topology *t)
+{
+	(void)t;
+	reply_ok(c);
+}
+
 static void answer_help(struct client *c, const struct topology *t);
 
 static const struct subcommand {
@@ -162,6 +176,8 @@ static const struct subcommand {
 	  "    Check that this node hears failover-quorum members." },
 	{ "failover", true, true, run_failover, "FAILOVER <master-name>",
 	  "    Hand the role of primary over to another node." },
+	{ "flushconfig", false, false, run_flushconfig, "FLUSHCONFIG",
+	  "    Has no effect: there is no unsaved state." },
 	{ "get-master-addr-by-name", true, true, answer_address,
 	  "GET-MASTER-ADDR-BY-NAME <master-name>", "    Return the primary's host and port." },
 	{ "get-primary-addr-by-name", true, true, answer_address,
@@ -170,6 +186,8 @@ static const struct subcommand {
 	  "    Describe the primary." },
 	{ "masters", false, true, answer_masters, "MASTERS", "    The same, as a list." },
 	{ "myid", false, false, answer_myid, "MYID", "    Return the id of this Sentinel." },
+	{ "pending-scripts", false, false, answer_scripts, "PENDING-SCRIPTS",
+	  "    Return an empty list: a node runs no scripts in a failover." },
 	{ "primaries", false, true, answer_masters, "PRIMARIES", "    The same as MASTERS." },
 	{ "primary", true, true, answer_master, "PRIMARY <master-name>",
 	  "    The same as MASTER." },
@@ -231,6 +249,28 @@ static void answer_config(struct client *c, uint32_t count, const struct arg *pa
 	buf_free(&pairs);
 }
 
+/* The view comes from the routes, so there is no outdated state to forget. */
+static void answer_reset(struct client *c, const struct arg *pattern)
+{
+	int64_t count = 0;
+	do {
+		count += glob_match((const char *)pattern->ptr, pattern->len, view_name(),
+				    strlen(view_name()), false);
+	} while (view_next_name());
+	reply_int(c, count);
+}
+
+static bool concerns_monitoring(const struct arg *word)
+{
+	static const char *const words[] = { "debug",   "info-cache", "is-master-down-by-addr",
+					     "monitor", "remove",     "simulate-failure" };
+	for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++) {
+		if (arg_is(word, words[i]))
+			return true;
+	}
+	return false;
+}
+
 static bool is_own_name(const struct arg *name)
 {
 	const char *own = view_name();
@@ -284,6 +324,13 @@ void subcommands_run(struct client *c, uint32_t argc, const struct arg *argv)
 	else if (arg_is(&argv[1], "config") || arg_is(&argv[1], "set"))
 		client_error(c, "ERR Settings such as down-after-milliseconds belong to the "
 				"node; use CONFIG SET on its data port");
+	else if (argc == 3 && arg_is(&argv[1], "reset"))
+		answer_reset(c, &argv[2]);
+	else if (arg_is(&argv[1], "reset"))
+		client_error(c, "ERR wrong number of arguments for 'sentinel|reset' command");
+	else if (concerns_monitoring(&argv[1]))
+		client_error(c, "ERR not supported: the members of the cluster monitor each other; "
+				"see 'bulkheadctl cluster status'");
 	else if (s == subcommands + SUBCOMMANDS)
 		client_errorf(c, "ERR unknown subcommand '%.*s'. Try SENTINEL HELP.",
 			      (int)(argv[1].len < ECHO_MAX ? argv[1].len : ECHO_MAX),

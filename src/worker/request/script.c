@@ -244,7 +244,7 @@ static void report(void *arg, struct exec *x)
 		return;
 	}
 	if (x->cmd->id != COMMAND_info) {
-		const struct query q = { &node, x->reply, x->resp, x->argc, x->argv };
+		const struct query q = { &node, x->reply, x->resp, x->argc, x->argv, NULL };
 		const char *error = query_answer(x->cmd->id, &q);
 		if (error)
 			exec_error(x, error);
