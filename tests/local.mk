@@ -596,6 +596,7 @@ EXTRA_DIST += \
 	tests/integration/test_redis_py.py \
 	tests/integration/test_redis_sentinel.py \
 	tests/integration/test_replicaof.py \
+	tests/integration/test_replicaof_failover.py \
 	tests/integration/test_replies.py \
 	tests/integration/test_search_aggregate.py \
 	tests/integration/test_search_explain.py \
@@ -616,6 +617,7 @@ EXTRA_DIST += \
 	tests/model/absent.pml \
 	tests/model/arrival.pml \
 	tests/model/close.pml \
+	tests/model/psync.pml \
 	tests/model/commit.pml \
 	tests/model/doorbell.pml \
 	tests/model/block.pml \

@@ -16,6 +16,18 @@ void input_fini(struct input *in)
 	buf_free(&in->bytes);
 }
 
+void input_shrink(struct input *in)
+{
+	struct buf rest = { 0 };
+
+	buf_append(&rest, in->bytes.data + in->held, in->bytes.len - in->held);
+	buf_free(&in->bytes);
+	in->bytes = rest;
+	in->passed += in->held;
+	in->at -= in->held;
+	in->held = 0;
+}
+
 /* One more piece from the source; false at its end. */
 static bool fill(struct input *in)
 {

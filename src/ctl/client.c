@@ -78,8 +78,13 @@ static void describe(char *out, size_t size, const struct client_request *r)
 /* Errors that every further request would get too. */
 static bool is_final(const char *error, size_t n)
 {
-	static const char *const codes[] = { "OOM ",    "LOADING ", "MISCONF ",
-					     "NOAUTH ", "NOPERM ",  "READONLY " };
+	static const char *const codes[] = { "OOM ",
+					     "LOADING ",
+					     "MISCONF ",
+					     "NOAUTH ",
+					     "NOPERM ",
+					     "READONLY ",
+					     "EXECABORT Transaction discarded because of: OOM " };
 
 	for (size_t i = 0; i < sizeof(codes) / sizeof(codes[0]); i++) {
 		if (n > strlen(codes[i]) && memcmp(error, codes[i], strlen(codes[i])) == 0)

@@ -20,6 +20,7 @@ src_ctl_libctl_a_SOURCES = \
 	src/ctl/import/import_files.c \
 	src/ctl/import/import_follow.c \
 	src/ctl/import/import_gzip.c \
+	src/ctl/import/import_history.c \
 	src/ctl/import/import_indexes.c \
 	src/ctl/import/import_members.c \
 	src/ctl/import/import_offset.c \

@@ -3,8 +3,9 @@
 
 #include "bulkhead/base/num.h"
 #include "feed-local.h"
+#include "ring.h"
 
-enum { HEAD_MAX = NUM_I64_MAX + 3, SHORT_BYTES = 128 };
+enum { HEAD_MAX = NUM_I64_MAX + 3, SHORT_BYTES = 128, VARIADIC_BYTES = 16 << 10 };
 
 static size_t format_head(char ret[HEAD_MAX], char type, uint64_t count)
 {
@@ -109,4 +110,69 @@ void feed_subcommand(struct feed *f, const struct effect *e, const char *name, c
 	feed_begin(f, name, 2 + more);
 	feed_text(f, sub);
 	feed_bytes(f, e->key, e->key_len);
+}
+
+/* ---- variadic commands ----
+ *
+ * One command can write millions of elements. A command for each would repeat the key, and a
+ * replica would have to queue them all in its MULTI.
+ */
+
+/* The head is changed without undo. That is safe because a savepoint changes tx.id, so a rollback
+ * discards either all of the command or nothing. */
+static bool may_extend(const struct feed *f, const struct effect *e,
+		       enum feed_optional_command name)
+{
+	const struct feed_variadic *v = &f->variadic;
+	const struct feed_tail *tail = &feed_words(f)->tail;
+	char key[VARIADIC_BYTES];
+	if (v->tx != f->sh->tx.id || v->end != tail->end || v->end - v->head > VARIADIC_BYTES ||
+	    v->name != name || v->key_len != e->key_len || tail->selected != e->db + 1u ||
+	    !feed_is_on(f))
+		return false;
+	feed_ring_get(f->sh->page, v->key, v->key_len, key);
+	return e->key_len == 0 || memcmp(key, e->key, e->key_len) == 0;
+}
+
+static void extend(struct feed *f, uint64_t more)
+{
+	struct feed_variadic *v = &f->variadic;
+	char head[HEAD_MAX], body[VARIADIC_BYTES];
+	v->argc += more;
+	const size_t len = format_head(head, '*', v->argc);
+	if (v->head + len > v->body) { /* the count has gained a digit */
+		feed_append(f, " ", 1);
+		feed_ring_get(f->sh->page, v->body, v->end - v->body, body);
+		feed_ring_put(f->sh->page, v->body + 1, body, v->end - v->body);
+		v->body++;
+		v->key++;
+	}
+	feed_ring_put(f->sh->page, v->head, head, len);
+}
+
+void feed_element(struct feed *f, const struct effect *e, enum feed_optional_command name,
+		  uint64_t more)
+{
+	const struct feed_tail *tail = &feed_words(f)->tail;
+	const char *text = feed_optional(f, name);
+	char head[HEAD_MAX];
+	if (may_extend(f, e, name)) {
+		extend(f, more);
+		return;
+	}
+	feed_select(f, e->db);
+	const uint64_t begin = tail->end;
+	feed_command(f, e, text, more);
+	f->variadic = (struct feed_variadic){ .tx = f->sh->tx.id,
+					      .head = begin,
+					      .body = begin + format_head(head, '*', 2 + more),
+					      .key = tail->end - strlen("\r\n") - e->key_len,
+					      .argc = 2 + more,
+					      .key_len = e->key_len,
+					      .name = name };
+}
+
+void feed_end_element(struct feed *f)
+{
+	f->variadic.end = feed_words(f)->tail.end;
 }

@@ -81,6 +81,9 @@ struct feed_tail *feed_edit_tail(struct feed *f);
 void feed_set_needed_bits(struct feed *f, uint64_t bits);
 /* Returns true if the feed may take so many more bytes, and ends it otherwise. */
 bool feed_has_room(struct feed *f, uint64_t bytes);
+/* Before an effect with so many bytes. Aborts a large request whose commands would not fit in the
+ * node's memory, if it may be refused and would otherwise cost a connected replica a full sync. */
+void feed_reserve(struct feed *f, uint64_t bytes);
 /* These two do nothing once the feed has ended. The guard is the last bytes that were appended. */
 void feed_append(struct feed *f, const void *bytes, uint64_t len);
 void feed_close_segment(struct feed *f, bool is_cut, uint32_t guard_len);

@@ -86,13 +86,13 @@ static bool find_oldest(const struct feed_node *node, const struct feed_cursor *
 }
 
 bool feed_seek(const struct feed_node *node, const struct feed_cursor *last, uint64_t offset,
-	       struct feed_cursor *ret)
+	       uint64_t cuts, struct feed_cursor *ret)
 {
 	struct feed_cursor at = { 0 };
 	struct feed_batch batch;
-	if (offset > last->offset || !find_oldest(node, last, &at))
+	if (offset > last->offset || cuts > last->cuts || !find_oldest(node, last, &at))
 		return false;
-	for (; at.offset < offset; at = batch.end) {
+	for (; at.offset < offset || at.cuts < cuts; at = batch.end) {
 		if (!feed_next(node, &at, NULL, &batch))
 			return false;
 	}
@@ -205,6 +205,34 @@ uint64_t feed_held_bytes(const struct feed_node *node, const uint64_t *position)
 		bytes += end > from ? end - from : 0;
 	}
 	return bytes;
+}
+
+uint64_t feed_large_bytes(const struct feed_node *node, const uint64_t *position)
+{
+	uint64_t bytes = 0;
+	for (unsigned i = 0; i < node->shard_count; i++) {
+		const struct feed_words *words = &node->shards[i]->feed;
+		if (words->large_at >= (position != NULL ? position[i] : words->begin) &&
+		    words->large_bytes > bytes)
+			bytes = words->large_bytes;
+	}
+	return bytes;
+}
+
+bool feed_find_parent(const struct feed_node *node, struct feed_parent *ret,
+		      struct feed_cursor *ret_cut)
+{
+	const struct feed_parent *parent = &node->proxies[0]->feed.parent;
+	const uint64_t made_ns = parent->made_ns;
+	if (made_ns == 0)
+		return false;
+	memcpy(ret, parent, sizeof(*ret));
+	atomic_thread_fence(memory_order_acquire);
+	ret->history.replid[FEED_REPLID_SIZE - 1] = '\0';
+	ret_cut->id = ret->id;
+	memcpy(ret_cut->position, ret->position, sizeof(ret->position));
+	return parent->made_ns == made_ns && ret->backlog_len <= FEED_BACKLOG_BYTES &&
+	       feed_locate(node, ret_cut);
 }
 
 /* A hash, because clients must not learn the id: feed_marker() depends on that. */

@@ -12,6 +12,7 @@ enum {
 	CHECK_BYTES = 256 << 10, /* appended between two checks of the limits */
 	FREE_BYTES = 64 << 10,   /* the unit in which pages return to the kernel */
 	SMALL_TX_BYTES = 1 << 20,
+	FRAMING_BYTES = 4 << 10, /* more than the commands for an effect add to its strings */
 };
 
 static void forget_rolled_back_spans(struct feed *f, uint64_t end)
@@ -92,6 +93,39 @@ bool feed_trim(struct feed *f)
 	return oldest != UINT64_MAX;
 }
 
+static bool has_connected_replica(const struct feed *f)
+{
+	struct feed_replica r;
+	for (unsigned at = 0; feed_next_replica(&f->node, &at, &r);) {
+		if (r.state >= FEED_EXPORTING)
+			return true;
+	}
+	return false;
+}
+
+void feed_reserve(struct feed *f, uint64_t bytes)
+{
+	struct shard *sh = f->sh;
+	if (f->unchecked_bytes + bytes + FRAMING_BYTES <= CHECK_BYTES)
+		return;
+	const uint64_t end = feed_edit_tail(f)->end;
+	const uint64_t tx_bytes = end - f->begun_end + bytes + FRAMING_BYTES;
+	if (tx_bytes > SMALL_TX_BYTES && !memory_allows_heap(sh, tx_bytes) && sh->tx.refuge &&
+	    sh->account.may_abort && sh->account.may_abort(sh) && has_connected_replica(f))
+		tx_out_of_room(sh, TX_SHORT_OF_MEMORY, "feed: node-memory exhausted");
+}
+
+/* No replica can keep up with a single write, so the largest one counts against no share. */
+static void note_large(struct feed *f, uint64_t tx_bytes)
+{
+	struct feed_words *words = feed_words(f);
+	if (words->large_at < words->begin || words->large_at >= f->begun_end ||
+	    tx_bytes > words->large_bytes) {
+		words->large_bytes = tx_bytes;
+		words->large_at = f->begun_end;
+	}
+}
+
 bool feed_has_room(struct feed *f, uint64_t bytes)
 {
 	const uint64_t limit = pool_limit(POOL_FEED, f->sh->node_part_bytes * f->node.shard_count);
@@ -99,7 +133,10 @@ bool feed_has_room(struct feed *f, uint64_t bytes)
 	const uint64_t tx_bytes = end - f->begun_end + bytes;
 	f->unchecked_bytes = 0;
 	(void)feed_trim(f);
-	if (feed_held_bytes(&f->node, NULL) + bytes > limit ||
+	if (tx_bytes > SMALL_TX_BYTES)
+		note_large(f, tx_bytes);
+	const uint64_t held = feed_held_bytes(&f->node, NULL) + bytes;
+	if (held > limit + feed_large_bytes(&f->node, NULL) || held > pool_limit(POOL_FEED, 0) ||
 	    (tx_bytes > SMALL_TX_BYTES && !memory_allows_heap(f->sh, tx_bytes)))
 		feed_end(f, FEED_OVERFLOWED);
 	return feed_is_on(f);

@@ -23,22 +23,20 @@ static struct feed_span *spans_of(const struct feed *f, size_t *ret_count)
 
 /* ---- writing ---- */
 
-/* A whole value is many effects, but needs only one span. */
-static bool extend_last(struct feed *f, const struct feed_span *s, const uint8_t *name)
+/* A whole value is many effects, but needs only one span. Returns the one that `s` continues. */
+static struct feed_span *find_continued(struct feed *f, const struct feed_span *s,
+					const uint8_t *name)
 {
 	size_t count;
 	struct feed_span *spans = spans_of(f, &count);
 	if (count == 0 || f->span_tx != f->sh->tx.id || s->action != PRUNE_CHANGES)
-		return false;
+		return NULL;
 	struct feed_span *last = &spans[count - 1];
 	if (last->action != PRUNE_CHANGES || last->end != s->begin || last->db != s->db ||
 	    last->key_len != s->key_len ||
 	    (s->key_len > 0 && memcmp(f->names.data + last->name_at, name, s->key_len) != 0))
-		return false;
-	last->end = s->end;
-	last->needs |= s->needs;
-	last->first_needs |= s->first_needs;
-	return true;
+		return NULL;
+	return last;
 }
 
 static void translate_as_span(struct feed *f, const struct effect *e)
@@ -57,13 +55,22 @@ static void translate_as_span(struct feed *f, const struct effect *e)
 		.action = (uint8_t)(r.action == PRUNE_REMOVES ? PRUNE_REPLACES : r.action),
 	};
 	feed_set_needed_bits(f, 0);
+	struct feed_span *last = find_continued(f, &s, e->key);
+	if (last == NULL)
+		f->variadic.end = 0; /* no command may lie in two spans */
 	feed_translate(f, e);
 	s.end = tail->end;
 	s.needs = feed_needed_bits(f);
 	s.first_needs = s.needs & ~needs;
 	feed_set_needed_bits(f, needs | s.needs);
-	if (s.end == s.begin || extend_last(f, &s, e->key))
+	if (s.end == s.begin)
 		return;
+	if (last != NULL) {
+		last->end = s.end;
+		last->needs |= s.needs;
+		last->first_needs |= s.first_needs;
+		return;
+	}
 	buf_reserve(&f->names, 1); /* never NULL */
 	buf_append(&f->names, e->key, s.key_len);
 	buf_append(&f->names, r.source.name, s.source_len);
@@ -183,6 +190,7 @@ uint64_t feed_prune(struct tx_log *log, const struct tx_savepoint *since)
 	}
 	const struct prune_cut *cuts = prune_finish(&p, &cut_count);
 	if (cut_count > 0) {
+		f->variadic.end = 0;
 		cut_ring(f, &p, cuts, cut_count);
 		cut_spans(f, first, cuts, cut_count);
 	}

@@ -34,6 +34,11 @@ struct feed_type {
 void feed_command(struct feed *f, const struct effect *e, const char *name, uint64_t more);
 void feed_subcommand(struct feed *f, const struct effect *e, const char *name, const char *sub,
 		     uint64_t more);
+/* Like feed_command(), for one element of a command such as SADD, which takes any number of them.
+ * It extends the previous command if it can. feed_end_element() follows the arguments. */
+void feed_element(struct feed *f, const struct effect *e, enum feed_optional_command name,
+		  uint64_t more);
+void feed_end_element(struct feed *f);
 void feed_bytes(struct feed *f, const void *bytes, uint64_t len);
 void feed_text(struct feed *f, const char *text);
 void feed_int(struct feed *f, int64_t value);

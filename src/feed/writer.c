@@ -17,11 +17,26 @@ static bool check_whole(struct feed *f)
 	return feed_is_on(f);
 }
 
+/* A follower's own request can make this node evict a key, which its master still has. */
+static void check_writer(struct feed *f, const struct effect *e)
+{
+	struct feed_words *words = feed_words(f);
+	if (words->follower != 0 && (f->sh->origin.client != words->follower ||
+				     e->reason == REMOVE_EVICTED || e->reason == REMOVE_EXPIRED))
+		words->follower = 0;
+}
+
 static void emit(struct effect_sink *sink, const struct effect *e)
 {
 	struct feed *f = (struct feed *)(void *)sink;
-	if (check_whole(f))
+	struct feed_words *words = feed_words(f);
+	check_writer(f, e);
+	if (check_whole(f)) {
+		feed_reserve(f, e->key_len + e->member_len + e->value_len);
+		if (words->written_cuts <= words->tail.cuts)
+			words->written_cuts = words->tail.cuts + 1;
 		(tx_has_scope(f->sh) ? feed_translate_prunable : feed_translate)(f, e);
+	}
 	effect_tap_pass(&f->tap, e);
 }
 
@@ -51,10 +66,18 @@ void feed_resume(struct feed *f, bool is_warm)
 {
 	if (!is_warm || feed_words(f)->shards != f->node.shard_count)
 		feed_end(f, FEED_RELOADED);
-	if (feed_is_on(f))
+	if (!is_warm)
+		feed_words(f)->follower = 0;
+	if (feed_is_on(f) || feed_words(f)->follower != 0)
 		attach(f);
-	else if (feed_words(f)->tail.end != 0)
+	if (!feed_is_on(f) && feed_words(f)->tail.end != 0)
 		feed_release(f);
+}
+
+void feed_watch_writers(struct feed *f, uint64_t follower)
+{
+	feed_words(f)->follower = follower;
+	attach(f);
 }
 
 /* Returns this shard's share of the offset at which a new feed begins. Sentinel promotes the
@@ -72,10 +95,12 @@ static uint64_t first_bytes(const struct feed *f)
 }
 
 /* The id is stored last, so a successor repeats an interrupted start. */
-void feed_start(struct feed *f, uint64_t id)
+void feed_start(struct feed *f, uint64_t id, uint64_t next)
 {
 	struct feed_words *words = feed_words(f);
-	const struct feed_segment first = { .position = words->tail.end, .bytes = first_bytes(f) };
+	struct feed_segment first = { .position = words->tail.end, .bytes = first_bytes(f) };
+	if (next != 0)
+		first.bytes = f->sh->index == 0 ? next - 1 : 0;
 	if (words->id == id)
 		return;
 	words->id = 0;
@@ -86,6 +111,7 @@ void feed_start(struct feed *f, uint64_t id)
 					  .last_cut = first.position,
 					  .bytes = first.bytes };
 	words->more_needs = 0;
+	words->written_cuts = 0;
 	words->shards = f->node.shard_count;
 	words->ended = FEED_UNUSED;
 	words->id = id;
@@ -173,7 +199,10 @@ void feed_tick(struct feed *f)
 	if (!f->is_attached || (feed_is_on(f) && feed_trim(f)))
 		return;
 	feed_end(f, FEED_UNUSED);
-	feed_release(f);
+	if (feed_words(f)->begin != feed_words(f)->tail.end || feed_words(f)->follower == 0)
+		feed_release(f);
+	if (feed_words(f)->follower != 0)
+		return;
 	effect_tap_detach(&f->sh->sink, &f->tap);
 	tx_log_detach(f->sh, &f->log);
 	post_observe(NULL, NULL);

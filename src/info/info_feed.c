@@ -42,13 +42,21 @@ void info_stream(const struct info *i)
 	const uint64_t held = has_feed ? feed_held_bytes(&node, NULL) : 0;
 	const uint64_t history = held < feed.offset ? held : feed.offset;
 	char replid[FEED_REPLID_SIZE];
+	struct feed_parent parent;
+	struct feed_cursor cut;
+	const bool has_parent =
+		!i->node->settings->replicaof[0] && feed_find_parent(&node, &parent, &cut);
 	feed_replid(feed.id, replid);
 	info_line(i, "master_replid", "%.40s",
 		  has_feed ? replid : (const char *)i->node->clock->run_id);
-	info_line(i, "master_replid2", "%040d", 0);
+	if (has_parent)
+		info_line(i, "master_replid2", "%s", parent.history.replid);
+	else
+		info_line(i, "master_replid2", "%040d", 0);
 	info_number(i, "master_repl_offset",
 		    has_feed ? feed.offset : i->node->clock->follower.offset);
-	info_line(i, "second_repl_offset", "-1");
+	info_line(i, "second_repl_offset", "%" PRId64,
+		  has_parent ? (int64_t)parent.history.offset + 1 : -1);
 	info_number(i, "repl_backlog_active", has_feed);
 	info_number(i, "repl_backlog_size", has_feed ? i->node->settings->repl_backlog_size : 0);
 	info_number(i, "repl_backlog_first_byte_offset", feed.offset - history + has_feed);

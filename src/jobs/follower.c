@@ -1,7 +1,7 @@
 /*
  * The supervisor parses no data, so the follower is an import with a connection to proxy 0, like
- * the startup loader. Every new process begins with a full sync. It is restarted whenever it ends,
- * with long pauses if it has made the master fork in vain.
+ * the startup loader. It is restarted whenever it ends, with long pauses if it has made the master
+ * fork in vain. The proxy tells each new process where to continue, if it can (ADR 265).
  */
 #include <errno.h>
 #include <inttypes.h>

@@ -62,6 +62,7 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/feature_hooks.c \
 	src/proxy/feed/cuts.c \
 	src/proxy/feed/link.c \
+	src/proxy/feed/parent.c \
 	src/proxy/feed/replicas.c \
 	src/proxy/feed/roster.c \
 	src/proxy/feed/stream.c \

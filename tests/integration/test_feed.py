@@ -13,52 +13,12 @@ from cluster import Mesh, differences
 import filter_model
 from grammar import Grammar
 import json_model
-from support.feed import RawReplica, await_caught_up, call, info, problems
+from support.feed import RawReplica, await_caught_up, call, contents, info, problems, syncs
 from support.imports import program_of
 from support.replies import pairs
 from wire import Connection, encode
 
 LIBRARY = "#!lua name=%s\nredis.register_function('%s', function() return 1 end)"
-READS = {"string": ["GET"], "list": ["LRANGE", 0, -1], "set": ["SMEMBERS"], "hash": ["HGETALL"], "zset": ["ZRANGE", 0, -1, "WITHSCORES"]}
-READS["none"] = ["EXISTS"]  # it has just expired
-
-
-def stream_state(reply, version):
-    """From version 8 on, XGROUP lowers an entries-read that exceeds the stream's entries-added."""
-    full = pairs(reply)
-    groups = [(g[b"name"], g[b"last-delivered-id"], version < (8,) and max(g[b"entries-read"] or 0, 0), g[b"pending"],
-               [pairs(consumer)[b"name"] for consumer in g[b"consumers"]]) for g in map(pairs, full[b"groups"])]
-    return [full[name] for name in (b"entries", b"last-generated-id", b"max-deleted-entry-id", b"entries-added")], groups
-
-
-def read_command(key, kind):
-    return ["XINFO", "STREAM", key, "FULL", "COUNT", 0] if kind == "stream" else [READS[kind][0], key, *READS[kind][1:]]
-
-
-def normalize(wire, key, kind, value, version):
-    if isinstance(value, ReplyError):
-        return value
-    if kind == "stream":
-        return stream_state(value, version)
-    if kind == "hash":
-        times = wire.any("HPEXPIRETIME", key, "FIELDS", len(value) // 2, *value[::2])
-        return dict(zip(value[::2], zip(value[1::2], [-1] * len(value) if isinstance(times, ReplyError) else times)))
-    if kind == "zset":
-        return {member: float(score) for member, score in pairs(value).items()}
-    return set(value) if kind == "set" else value
-
-
-def contents(server, version=(7,)):
-    with contextlib.closing(Connection(server.port)) as wire:
-        found = {"functions": sorted(pairs(library)[b"library_code"] for library in wire("FUNCTION", "LIST", "WITHCODE"))}
-        for db in info(server, "keyspace"):
-            wire("SELECT", db[2:])
-            keys = wire("KEYS", "*")
-            facts = wire.pipeline([[name, key] for key in keys for name in ("TYPE", "PEXPIRETIME")])
-            values = wire.pipeline([read_command(key, kind) for key, kind in zip(keys, facts[::2])])
-            for key, kind, expiry, value in zip(keys, facts[::2], facts[1::2], values):
-                found[db, key] = expiry, normalize(wire, key, kind, value, version)
-        return found
 
 
 def assert_equal(node, *replicas):
@@ -71,11 +31,6 @@ def assert_equal(node, *replicas):
             assert_equal(node, replica)
             continue
         assert not different, f"{replica.program}: {str(different)[:4000]}"
-
-
-def syncs(node):
-    stats = info(node, "stats")
-    return int(stats["sync_full"]), int(stats["sync_partial_ok"])
 
 
 @pytest.fixture
@@ -504,6 +459,46 @@ def test_a_stalled_replica_is_dropped_and_delays_no_write(start, replica_of, set
     replica.process.send_signal(signal.SIGCONT)
     assert_equal(node, replica)
     await_event("health is well", lambda: not problems(node), every=0.02)
+
+
+def follow_with_both(start, replica_of, **settings):
+    node = start("one_shard", **settings)
+    replicas = replica_of(node), start("one_shard", replicaof=f"127.0.0.1 {node.port}", **settings)
+    await_caught_up(node, *replicas)
+    return node, replicas
+
+
+def test_a_large_value_reaches_the_replicas_or_is_refused(start, replica_of):
+    """The first value is over an eighth of node-memory. The later ones cross the size whose copies the node has room for."""
+    node, replicas = follow_with_both(start, replica_of, node_memory="256mb")
+    wire, noise = node.wire(), os.urandom(MIB)
+    assert wire("SET", "k", noise * 34) == "OK" and wire("WAIT", 2, 0) == 2
+    for replica in replicas:
+        assert call(replica, "STRLEN", "k") == 34 * MIB and call(replica, "GETRANGE", "k", -9999, -1) == noise[-9999:]
+    assert wire("DEL", "k") == 1 and wire("WAIT", 2, 0) == 2
+    replicas[1].stop()
+    for size in (74, 82, 90):
+        await_event("the memory is free", lambda: int(info(node, "memory")["node_memory_used"]) < 30 * MIB, every=0.05)
+        reply = wire.any("SET", "k", noise * size)
+        assert str(reply).startswith("OOM") or (reply == "OK" and size < 90)
+        assert wire("WAIT", 1, 0) == 1 and call(replicas[0], "STRLEN", "k") == (reply == "OK") * size * MIB
+        assert wire.pipeline([["DEL", "k"], ["INCR", "n"], ["WAIT", 1, 0]])[2] == 1
+    assert syncs(node) == (2, 0)
+
+
+def test_a_large_collection_from_one_command_does_not_repeat_its_key(start, replica_of):
+    node, replicas = follow_with_both(start, replica_of, node_memory="256mb")
+    wire, count, key = node.wire(), 20000, "k" * 4000  # a command for each element would take 80 MB
+    wire("SADD", "set", *range(count))
+    wire("HSET", "hash", *range(2 * count))
+    wire.pipeline([["XADD", "stream", f"{i + 1}-0", "f", i] for i in range(count)])
+    for words in (["SUNIONSTORE", key, "set"], ["RENAME", key, key + "2"], ["SPOP", key + "2", count // 2], ["ZUNIONSTORE", key + "z", 1, "set"],
+                  ["SORT", "set", "STORE", key + "l"], ["COPY", "hash", key + "h"], ["RESTORE", key + "r", 0, wire("DUMP", "hash")],
+                  ["COPY", "stream", key + "s"]):
+        before = int(info(node)["redis_repl_offset"])
+        wire(*words)
+        assert wire("WAIT", 2, 0) == 2 and int(info(node)["redis_repl_offset"]) - before < 3 * MIB, words[:2]
+    assert contents(node) == contents(replicas[0]) == contents(replicas[1]) and syncs(node) == (2, 0)
 
 
 def test_the_memory_for_a_stalled_replica_is_reported(start, replica_of):

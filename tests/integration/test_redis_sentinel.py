@@ -107,6 +107,7 @@ def test_the_most_current_replica_is_promoted_and_the_others_follow(start, tmp_p
             assert call(current, "SET", "order", "shipped", "GET") == b"paid"
             await_following(stale, current)
         await_following(old, current)
+    assert b"sync_full:0" in call(current, "INFO", "stats") or "redis" in kinds
     for replica in (stale, old):
         await_event("it has the last write", lambda server=replica: call(server, "GET", "order") == b"shipped")
         await_event("the offsets continue", lambda server=replica: int(link(server)["slave_repl_offset"]) > offset)

@@ -150,7 +150,7 @@ START_TEST(test_proxypage)
 	DRAWN_AT(proxypage, pause_mode, 0x2c8);
 	DRAWN_AT(proxypage, stats, 0x300);
 	DRAWN_SIZE(sleep_word, 64);
-	ck_assert_uint_eq(PROXYPAGE_BYTES, 2 << 20);
+	ck_assert_uint_eq(PROXYPAGE_BYTES, 18 << 20);
 	ck_assert_uint_eq(bakery_key(5, 3), 5 << 8 | 3);
 }
 END_TEST

@@ -49,11 +49,20 @@ static inline const uint8_t *input_held(const struct input *in, size_t *n)
 	return (const uint8_t *)in->bytes.data + in->held;
 }
 
+/* The last `n` bytes that were read. None may have been released before the last call that read. */
+static inline const char *input_last(const struct input *in, size_t n)
+{
+	return in->bytes.data + in->at - n;
+}
+
 /* What was read is not wanted any more. */
 static inline void input_release(struct input *in)
 {
 	in->held = in->at;
 }
+
+/* Frees the memory that released bytes have taken. */
+void input_shrink(struct input *in);
 
 /* Reads again from the last release on. */
 static inline void input_rewind(struct input *in)

@@ -13,6 +13,7 @@
 #include "bulkhead/store/tx.h"
 
 struct key;
+struct feed_order;
 struct exec;
 
 enum exec_shipping {
@@ -112,8 +113,8 @@ struct exec_host {
 	const char *(*script_end)(void *arg, bool has_written);
 	/* Replies to a script's INFO or LASTSAVE. */
 	void (*report)(void *arg, struct exec *x);
-	/* Cuts the feed for Redis replicas; first starts a new one, unless `new_id` is 0. */
-	void (*cut_feed)(void *arg, uint64_t new_id);
+	/* Cuts the feed for Redis replicas. */
+	void (*cut_feed)(void *arg, const struct feed_order *order);
 	/* Makes a cut for the search process: changes/source.h. */
 	void (*cut_changes)(void *arg, uint64_t cut, unsigned keep);
 };

@@ -24,7 +24,6 @@ enum {
 	/* GETACKs within the transaction of a batch that has needs. A replica answers them only if
 	 * it executes it. There are several, because it also sends its own ACK each second. */
 	FEED_PROOF_ACKS = 4,
-	FEED_REPLID_SIZE = 41,
 };
 
 /* Bits of feed_test.bits after those of the types. */
@@ -82,9 +81,10 @@ struct feed_reader {
 
 /* Completes a cursor that has its id and positions. */
 bool feed_locate(const struct feed_node *node, struct feed_cursor *cursor);
-/* Finds the first retained cursor whose offset is at least `offset`, but none after `last`. */
+/* Finds the first retained cursor with at least this offset and these cuts, but none after
+ * `last`. */
 bool feed_seek(const struct feed_node *node, const struct feed_cursor *last, uint64_t offset,
-	       struct feed_cursor *ret);
+	       uint64_t cuts, struct feed_cursor *ret);
 /* Describes the batch after `from`, whose cut must have been committed on all shards. Also loads it
  * into `reader`, unless that is NULL. */
 bool feed_next(const struct feed_node *node, const struct feed_cursor *from,
@@ -109,6 +109,11 @@ struct feed_status {
 struct feed_status feed_status(const struct feed_node *node);
 /* Returns the bytes that the rings hold from these positions on; with NULL, all that they hold. */
 uint64_t feed_held_bytes(const struct feed_node *node, const uint64_t *position);
+/* Returns the size of the largest write among them, or 0 if none is large. */
+uint64_t feed_large_bytes(const struct feed_node *node, const uint64_t *position);
+/* Copies the parent of the present feed, and locates its cut. Returns false if it has none. */
+bool feed_find_parent(const struct feed_node *node, struct feed_parent *ret,
+		      struct feed_cursor *ret_cut);
 void feed_replid(uint64_t id, char ret[FEED_REPLID_SIZE]);
 
 /* Copies the node's next replica, with its texts terminated. Start with *at = 0. Returns false

@@ -1,7 +1,7 @@
 /* Turns a shard's effects into commands for Redis replicas (ADR 123). Worker only.
  *
- * The feed never fails or delays a write. If it cannot express or hold a change, it ends, and its
- * replicas need a full sync.
+ * The feed never delays a write, and refuses only a large one for whose copy there is no memory. If
+ * it cannot express or hold another change, it ends, and its replicas need a full sync.
  */
 #ifndef BULKHEAD_FEED_WRITER_H
 #define BULKHEAD_FEED_WRITER_H
@@ -28,13 +28,21 @@ struct feed {
 	struct tx_log log;
 	struct buf spans, names; /* of the open transaction; spans.c */
 	uint64_t span_tx;        /* the tx.id that began the last span */
+	struct feed_variadic {   /* the last command that takes more elements; command.c */
+		uint64_t tx, head, body, key, end; /* its tx.id, and positions in the ring */
+		uint64_t argc, key_len;
+		enum feed_optional_command name;
+	} variadic;
 };
 
 /* Continues a predecessor's feed if `is_warm`, and ends it otherwise. Call it before the first
  * change to the data. */
 void feed_resume(struct feed *f, bool is_warm);
-/* Replaces the feed with an empty one, unless it has this id. A rollback does not undo that. */
-void feed_start(struct feed *f, uint64_t id);
+/* Replaces the feed with an empty one, unless it has this id. A rollback does not undo that. It
+ * begins at the offset `next` - 1, or for 0 above all earlier offsets. */
+void feed_start(struct feed *f, uint64_t id, uint64_t next);
+/* Sets feed_words.follower, which any change that is not that client's clears. It needs no feed. */
+void feed_watch_writers(struct feed *f, uint64_t follower);
 /* Closes the open segment, if there is a feed. It needs a transaction of its own, at the same point
  * of the cross-shard order on all shards. */
 void feed_cut(struct feed *f);

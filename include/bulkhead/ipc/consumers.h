@@ -30,9 +30,10 @@ struct consumer_note {
 	_Atomic uint64_t present_ns; /* monotonic */
 };
 
-/* The notes are a direct-mapped table at the end of the proxypage's segment. */
+/* The notes are a direct-mapped table in the proxypage's segment, before the backlog. */
 enum { CONSUMER_NOTES = 4096 };
-#define CONSUMER_NOTES_OFFSET (PROXYPAGE_BYTES - CONSUMER_NOTES * sizeof(struct consumer_note))
+#define CONSUMER_NOTES_OFFSET \
+	(PROXYPAGE_BACKLOG_OFFSET - CONSUMER_NOTES * sizeof(struct consumer_note))
 _Static_assert(sizeof(struct proxypage) <= CONSUMER_NOTES_OFFSET, "the notes follow the page");
 
 static inline struct consumer_note *consumer_note_of(const struct proxypage *page, uint64_t client)

@@ -19,6 +19,8 @@
 #define FEED_RING_BYTES 0x40000000ull /* 1 GiB, sparse */
 #define FEED_STALE_BYTES 0x2000000ull /* 32 MiB, sparse; feed/stale.c */
 
+enum { FEED_REPLID_SIZE = 41, FEED_BACKLOG_BYTES = 16 << 20 };
+
 /* ---- in a shardpage ---- */
 
 /* What only some replicas can apply. Bits 32 and up of `types` are in a field `more_needs`. */
@@ -67,6 +69,11 @@ struct feed_words {
 	_Atomic uint32_t ended;                        /* enum feed_end */
 	uint32_t shards;
 	uint32_t more_needs; /* [tx] of tail.needs */
+	/* These may include a transaction that was rolled back. */
+	_Atomic uint64_t written_cuts;          /* the batches after this cut change no data */
+	_Atomic uint64_t large_at, large_bytes; /* a large transaction that a replica may lack */
+	/* The client id of the follower, as long as nobody else has changed the data; else 0. */
+	_Atomic uint64_t follower;
 };
 
 /* ---- in a proxypage ---- */
@@ -109,8 +116,29 @@ struct feed_pin {
 	_Atomic uint64_t position[BH_SHARDS_MAX];
 };
 
+/* What a server's data is a copy of: a replication stream up to an offset (ADR 265). */
+struct feed_history {
+	char replid[FEED_REPLID_SIZE];
+	uint64_t offset;
+	uint64_t since;  /* the stream changes no data from here to `offset` */
+	uint64_t tested; /* a Redis that has not come beyond this may have discarded a batch */
+	uint64_t db;     /* that the stream has selected */
+};
+
+/* The stream of the node's former master, which its feed continues. Only proxy 0 has one. Its last
+ * bytes are at PROXYPAGE_BACKLOG_OFFSET. */
+struct feed_parent {
+	_Atomic uint64_t made_ns; /* monotonic; 0: there is none. Cleared first, and stored last. */
+	struct feed_history history;
+	uint64_t backlog_len;
+	uint64_t id, position[BH_SHARDS_MAX]; /* the cut that has the data of that history */
+	uint64_t used_ms;                     /* when the node was last a replica */
+	bool is_pending;                      /* the shards are making that cut */
+};
+
 struct feed_replicas {
 	struct feed_pin pin;
+	struct feed_parent parent;
 	_Atomic uint32_t used; /* the later entries have always been free */
 	struct feed_replica replica[FEED_REPLICAS_MAX];
 };

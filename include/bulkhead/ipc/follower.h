@@ -36,6 +36,16 @@ static inline const char *follower_state_name(uint32_t state)
  * such question. The reply is one of these. */
 enum follower_sync { FOLLOWER_UNSYNCED, FOLLOWER_SYNCED, FOLLOWER_NO_WAL, FOLLOWER_WAL_FAILS };
 
+/* On the same connection, it passes its place in the master's stream on to the next follower and to
+ * the node's future replicas (ADR 265). The numbers are those of struct feed_history.
+ *
+ *   REPLCONF FOLLOW    From now on, any change by others is noted. The reply is an empty line, or
+ *                      says what the data is a copy of: replid offset since tested db likely.
+ *   REPLCONF RESUMED   The master's stream goes on. The reply is 1 if no such change was noted.
+ *   REPLCONF UNFOLLOW replid offset since tested db backlog
+ *                      The link has ended there, after the bytes in `backlog`.
+ */
+
 struct follower_report {
 	uint32_t state;        /* enum follower_state */
 	uint32_t is_caught_up; /* it ends with everything that the master had written */

@@ -33,7 +33,8 @@
 #include "bulkhead/ipc/spans.h"
 
 #define PROXYPAGE_MAGIC 0x7978727048427562ull
-#define PROXYPAGE_BYTES 2097152u
+#define PROXYPAGE_BACKLOG_OFFSET 2097152u /* of struct feed_parent; sparse */
+#define PROXYPAGE_BYTES (PROXYPAGE_BACKLOG_OFFSET + FEED_BACKLOG_BYTES)
 
 /* Counters of one proxy; every reader sums over the slots. Not reset by a restart of the proxy. */
 enum acl_log_reason { ACL_LOG_COMMAND, ACL_LOG_KEY, ACL_LOG_CHANNEL, ACL_LOG_AUTH };
@@ -189,7 +190,7 @@ struct proxypage {
 	/* It withholds replies until shards have logged their parts: workers ring the doorbell. */
 	_Alignas(64) _Atomic bool awaits_parts;
 };
-_Static_assert(sizeof(struct proxypage) <= PROXYPAGE_BYTES, "fits its segment");
+_Static_assert(sizeof(struct proxypage) <= PROXYPAGE_BACKLOG_OFFSET, "fits its segment");
 _Static_assert(offsetof(struct proxypage, intent) == 64, "own cache line");
 _Static_assert(offsetof(struct proxypage, last_multi) == 128, "own cache lines");
 

@@ -145,27 +145,29 @@ void run_shard_checkpoint(struct exec *x)
 	resp_write_simple(x->reply, text);
 }
 
-static void cut_feed(const struct exec *x, uint64_t new_id)
+static void cut_feed(const struct exec *x, struct feed_order order)
 {
 	if (x->host != NULL && x->host->cut_feed != NULL)
-		x->host->cut_feed(x->host->arg, new_id);
+		x->host->cut_feed(x->host->arg, &order);
 }
 
-/* shard_feed [new id, or 0]: replies with the feed's id and last cut. With an argument, it first
- * makes a cut. */
+/* shard_feed [new_id next follower]: replies with the feed's id and last cut. With arguments, it
+ * first makes a cut (struct feed_order). */
 void run_shard_feed(struct exec *x)
 {
 	const struct shardpage *page = x->sh->page;
-	int64_t new_id = 0;
-	if (x->argc > 1 && !exec_i64(x, 1, NULL, &new_id))
+	struct feed_order order = { 0 };
+	if (x->argc == 4 &&
+	    !(exec_i64(x, 1, NULL, &order.new_id) && exec_i64(x, 2, NULL, &order.next) &&
+	      exec_i64(x, 3, NULL, &order.follower)))
 		return;
 	/* A replica's clients must not see this state either. */
 	if (gate_has(page, GATE_ROUND | GATE_MERGING)) {
 		exec_error(x, ERR_CATCHING_UP);
 		return;
 	}
-	if (x->argc > 1)
-		cut_feed(x, (uint64_t)new_id);
+	if (x->argc == 4)
+		cut_feed(x, order);
 	resp_write_array_head(x->reply, 2);
 	resp_write_int(x->reply, (int64_t)page->feed.id);
 	resp_write_int(x->reply, (int64_t)page->feed.tail.last_cut);
@@ -191,7 +193,7 @@ void run_shard_search_cut(struct exec *x)
 /* All that is before this position in the log comes before this operation. */
 void run_shard_log_end(struct exec *x)
 {
-	cut_feed(x, FEED_CUT_OF_EXPORT);
+	cut_feed(x, (struct feed_order){ .is_of_export = true });
 	x->sh->page->feed.exported[FEED_EXPORT_OF_WAL] = x->sh->page->feed.tail.last_cut;
 	if (x->sh->journal.wal == NULL) {
 		exec_error(x, "ERR this shard has no WAL");
@@ -210,7 +212,7 @@ void run_shard_snapshot_cut(struct exec *x)
 		exec_error(x, ERR_SYNTAX);
 		return;
 	}
-	cut_feed(x, FEED_CUT_OF_EXPORT);
+	cut_feed(x, (struct feed_order){ .is_of_export = true });
 	x->sh->page->checkpoint.snapshot_cut = number;
 	resp_write_ok(x->reply);
 }

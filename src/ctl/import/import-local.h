@@ -15,6 +15,7 @@
  *   import_spanning.c    requests with keys on several of them
  *   import_partitions.c  the connections to them
  *   import_members.c     the members and the lease
+ *   import_history.c     which part of its master's stream a replica holds
  *   import_offset.c      how far a running Redis is
  *   import_replica.c     reports to the supervisor, for REPLICAOF
  *   import_gzip.c        compressed files
@@ -97,6 +98,7 @@ struct import {
 	/* what came of it */
 	struct losses losses;
 	uint64_t keys, libraries, indexes, commands;
+	uint64_t writes;                  /* commands in the input that may change data */
 	uint64_t evicted, evicted_before; /* keys so far, and the server's counter at that time */
 	const char *input_name;           /* stands before a failure; NULL: none */
 	char failure[IMPORT_FAILURE_BYTES];

@@ -213,6 +213,8 @@ static enum import_command run(struct import *im, const struct import_request *c
 		return import_is_arg(c, 1, "GETACK") ? IMPORT_COMMAND_ACK : IMPORT_COMMAND_RUN;
 	if (import_is_arg(c, 0, "PING"))
 		return IMPORT_COMMAND_RUN;
+	im->writes += !import_is_arg(c, 0, "MULTI") && !import_is_arg(c, 0, "EXEC") &&
+		      !import_is_arg(c, 0, "PUBLISH") && !import_is_arg(c, 0, "SPUBLISH");
 	if (import_is_arg(c, 0, "MULTI")) {
 		const char *why;
 		/* In front of it: an EXEC that fails runs no SELECT. */

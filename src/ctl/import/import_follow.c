@@ -29,6 +29,7 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/num.h"
 #include "bulkhead/tls/stream.h"
+#include "import/import_history.h"
 #include "import/import_offset.h"
 
 enum {
@@ -38,8 +39,11 @@ enum {
 	HUNG_MS = 1000, /* without an answer or data: REPLICAOF stops waiting for the master */
 	WAL_POLL_MS = 10,
 	RECONNECT_MS = 1000,
-	FULL_SYNCS_MAX = 3, /* in a row without catching up */
-	RESTARTS_MAX = 5,   /* likewise, for failures of the cluster */
+	LARGE_BYTES = 4 << 20, /* of a command whose buffer is freed */
+	LARGE_SHARE = 16,      /* 1/n of node-memory, from which its copies matter */
+	MEASURED_MS = 450,     /* in which a server measures its memory twice */
+	FULL_SYNCS_MAX = 3,    /* in a row without catching up */
+	RESTARTS_MAX = 5,      /* likewise, for failures of the cluster */
 	ID_BYTES = 40,
 	MARK_BYTES = 40,
 	LINE_BYTES = 1024,
@@ -70,12 +74,13 @@ struct source {
 	uint64_t acked_ms;
 	/* where we are in its history */
 	char id[ID_BYTES + 1];
-	char copied_id[ID_BYTES + 1]; /* of the last complete copy; "": there has been none */
-	uint64_t offset;              /* behind the last command that was passed on */
-	unsigned full_syncs;          /* since we last caught up */
-	unsigned restarts;            /* likewise */
-	uint64_t milestone;           /* an offset of the source to catch up with; 0: none */
-	bool is_starting_over;        /* the flush that is due must spare other clients' writes */
+	char copied_id[ID_BYTES + 1];  /* of the last complete copy; "": there has been none */
+	uint64_t offset;               /* behind the last command that was passed on */
+	unsigned full_syncs;           /* since we last caught up */
+	unsigned restarts;             /* likewise */
+	uint64_t milestone;            /* an offset of the source to catch up with; 0: none */
+	bool is_starting_over;         /* the flush that is due must spare other clients' writes */
+	struct import_history history; /* only of a replica */
 	struct import_offset asked;
 	uint64_t reached; /* its last answer */
 	struct import_wal wal;
@@ -337,6 +342,10 @@ static void disconnect(struct source *s)
 	input_fini(&s->in);
 	if (s->asked.is_pending)
 		import_offset_close(&s->asked);
+	if (s->im->is_replica && s->phase == PHASE_STREAM) {
+		import_history_end(s->im, &s->history, s->id[0] != '?');
+		s->offset = s->history.at.offset;
+	}
 	/* Sentinel chooses among the replicas by this offset. */
 	client_finish(s->im->server);
 	import_replica_report(s->im, FOLLOWER_CONNECTING, applied_offset(s));
@@ -484,6 +493,8 @@ static bool flush(struct source *s)
 	if (import_interrupts > 0 || !import_replica_may_flush(s->im))
 		return false;
 	s->phase = PHASE_SPOOLED;
+	if (s->im->is_replica) /* what others have written goes with the flush */
+		(void)client_call(s->im->server, "REPLCONF FOLLOW");
 	if (s->is_starting_over)
 		return import_flush_again(s->im);
 	return import_backup_create(s->im, on_backup_wait, s) && import_flush(s->im);
@@ -553,13 +564,16 @@ static bool load(struct source *s)
 
 /* A replica passes on its master's stream and id. Following the server's own stream would flush the
  * server and then repeat each write forever. */
-static bool is_own_stream(const struct source *s)
+static bool refuse_own_stream(const struct source *s)
 {
 	char line[sizeof("redis_replid:") + ID_BYTES];
 	const struct buf *info = client_call(s->im->server, "INFO replication");
 
 	snprintf(line, sizeof(line), "redis_replid:%s", s->id);
-	return info && memmem(info->data, info->len, line, strlen(line));
+	return info && memmem(info->data, info->len, line, strlen(line)) &&
+	       !import_fail(s->im, EX_PROTOCOL,
+			    "%s is this server or its replica; a loop is not supported",
+			    s->address);
 }
 
 /* A source with another replication id has restarted or was replaced, so the server may hold the
@@ -590,10 +604,8 @@ static bool begin_anew(struct source *s, const char *line)
 	if (s->im->is_in_transaction)
 		(void)client_call(s->im->server, "DISCARD");
 	s->im->is_in_transaction = false;
-	if (is_own_stream(s))
-		return import_fail(s->im, EX_PROTOCOL,
-				   "%s is this server or its replica; a loop is not supported",
-				   s->address);
+	if (refuse_own_stream(s))
+		return false;
 	s->im->selected_db = IMPORT_DB_NONE;
 	if (s->offset > 0 || s->im->keys > 0 || s->im->libraries > 0 || s->im->indexes > 0)
 		s->is_starting_over = true;
@@ -617,36 +629,132 @@ static bool begin_anew(struct source *s, const char *line)
 	}
 	s->offset = s->im->server->applied = offset;
 	import_backup_settle(s->im);
+	if (s->im->is_replica) {
+		buf_free(&s->history.backlog);
+		s->history = (struct import_history){ .at.db = s->im->stream_db };
+		import_history_begin(s->im, &s->history, s->id, offset);
+	}
 	return true;
+}
+
+/* ---- a partial resync ---- */
+
+/* The place in a stream that PSYNC asks to continue from. */
+struct offer {
+	const char *id; /* NULL: none */
+	uint64_t offset;
+	bool is_inherited; /* from an earlier follower, or from the server as a master */
+	bool has_since;    /* the master is a Bulkhead, which may name another offset */
+};
+
+static bool make_offer(struct source *s, struct offer *o)
+{
+	const struct feed_history *at = &s->history.at;
+	char line[LINE_BYTES];
+	uint64_t likely = s->offset;
+
+	o->is_inherited = s->im->is_replica && s->id[0] == '\0' &&
+			  import_history_follow(s->im, &s->history, &likely);
+	if (!o->is_inherited && (s->id[0] == '\0' || s->id[0] == '?'))
+		return true;
+	if (s->im->is_replica) {
+		say(s, 3, (const char *const[]){ "REPLCONF", "psync-since", "1" });
+		if (!read_line(s, line))
+			return false;
+		o->has_since = line[0] == '+';
+	}
+	o->id = o->is_inherited ? at->replid : s->id;
+	o->offset = o->has_since ? at->offset : likely;
+	if (o->is_inherited && !o->has_since && o->offset <= at->tested)
+		o->id = NULL; /* that Redis may have discarded the last transaction */
+	return true;
+}
+
+/* The same stream goes on whatever has happened to the data, as in Redis. Another one goes on only
+ * from an exact copy. */
+static bool resume_replica(struct source *s, const struct offer *o, bool is_other, uint64_t offset)
+{
+	struct import *im = s->im;
+	struct import_history *h = &s->history;
+	const bool is_doubtful = is_other && !o->has_since && offset <= h->at.tested;
+
+	if (o->is_inherited && refuse_own_stream(s))
+		return false;
+	if ((!import_history_resume(im) && (is_other || o->is_inherited)) || is_doubtful) {
+		snprintf(s->id, sizeof(s->id), "?");
+		return false;
+	}
+	if (is_other) {
+		h->doubts_tests = !o->has_since;
+		if (o->has_since) /* its earlier offsets need not be those of the last master */
+			h->at.replid[0] = '\0';
+		s->wal = (struct import_wal){ 0 };
+		s->milestone = s->reached = 0;
+	}
+	import_history_begin(im, h, s->id, offset);
+	s->offset = im->server->applied = offset;
+	im->stream_db = h->at.db;
+	im->keeps_libraries = false;
+	return true;
+}
+
+/* +CONTINUE [id [offset]] */
+static bool resume(struct source *s, const struct offer *o, const char *line)
+{
+	char id[ID_BYTES + 1];
+	uint64_t offset = o->offset;
+
+	if (!o->id)
+		return import_fail(s->im, EX_PROTOCOL, "%s answers PSYNC with: %s", s->address,
+				   line);
+	if (sscanf(line, "+CONTINUE %40s %" SCNu64, id, &offset) < 1 || strlen(id) != ID_BYTES)
+		snprintf(id, sizeof(id), "%s", o->id);
+	const bool is_other = strcmp(id, o->id) != 0;
+
+	memcpy(s->id, id, sizeof(id));
+	return !s->im->is_replica || resume_replica(s, o, is_other, offset);
 }
 
 /* False: the connection broke, or the import has failed. */
 static bool synchronize(struct source *s)
 {
-	char line[LINE_BYTES], next[NUM_I64_MAX] = "-1";
-	const char *argv[] = { "PSYNC", s->id, next };
+	char line[LINE_BYTES], next[NUM_I64_MAX] = "-1", since[NUM_I64_MAX];
+	const char *argv[] = { "PSYNC", "?", next, "SINCE", since };
+	struct offer o = { 0 };
 
-	if (s->id[0] == '\0' || s->id[0] == '?')
-		argv[1] = "?";
-	else
-		num_format_i64(next, (int64_t)s->offset + 1);
-	say(s, 3, argv);
-	if (!read_line(s, line))
+	if (!make_offer(s, &o))
 		return false;
-	if (is_not_ready(s, line))
+	if (o.id) {
+		argv[1] = o.id;
+		num_format_i64(next, (int64_t)o.offset + 1);
+	}
+	num_format_i64(since, (int64_t)s->history.at.since);
+	say(s, o.has_since ? 5 : 3, argv);
+	if (!read_line(s, line) || is_not_ready(s, line))
 		return false;
-	if (strncmp(line, "+CONTINUE", 9) != 0)
-		return begin_anew(s, line);
-	if (strlen(line) >= 10 + ID_BYTES)
-		snprintf(s->id, sizeof(s->id), "%.*s", ID_BYTES, line + 10);
-	return true;
+	return strncmp(line, "+CONTINUE", 9) == 0 ? resume(s, &o, line) : begin_anew(s, line);
 }
 
 /* ---- commands ---- */
 
+/* A replica's follower counts against node-memory. The server has a large command twice while it
+ * queues it, and EXEC copies it again. So that must wait until the first copies are gone from the
+ * server's measurement, or the replica would refuse a value that its master has taken. */
+static void release_large(struct source *s, size_t len, uint64_t node_bytes)
+{
+	input_shrink(&s->in);
+	if (!s->im->is_in_transaction || node_bytes == 0 || len < node_bytes / LARGE_SHARE)
+		return;
+	client_finish(s->im->server);
+	(void)poll(NULL, 0, MEASURED_MS);
+}
+
 /* Until the end, a broken connection or a failure. */
 static void run_stream(struct source *s)
 {
+	const uint64_t node_bytes =
+		s->im->is_replica ? client_info(s->im->server, "memory", "node_memory") : 0;
+
 	memcpy(s->copied_id, s->id, sizeof(s->id));
 	s->phase = PHASE_STREAM;
 	s->asked.asked_ms = 0;
@@ -660,7 +768,17 @@ static void run_stream(struct source *s)
 
 		if (c != IMPORT_COMMAND_RUN && c != IMPORT_COMMAND_ACK)
 			return;
-		s->offset += input_offset(&s->in) - begin;
+		const size_t len = input_offset(&s->in) - begin;
+
+		s->offset += len;
+		if (s->im->is_replica &&
+		    !import_history_add(s->im, &s->history, input_last(&s->in, len), len,
+					c == IMPORT_COMMAND_ACK)) {
+			snprintf(s->id, sizeof(s->id), "?");
+			return;
+		}
+		if (len >= LARGE_BYTES)
+			release_large(s, len, node_bytes);
 		s->is_wanted |= c == IMPORT_COMMAND_ACK;
 		if (s->is_wal_due)
 			watch_wal(s);
@@ -786,6 +904,7 @@ bool import_follow(struct import *im, char *url)
 	if (is_ready && !im->failure[0])
 		follow(&s);
 	import_offset_close(&s.asked);
+	buf_free(&s.history.backlog);
 	free(s.user);
 	return is_ready && is_at_end(&s);
 }

@@ -6,6 +6,9 @@
  *   REPLCONF rdb-format valkey   field TTLs are written as Valkey 9 does
  *   REPLCONF version 9.0.0       the same; only Valkey sends its version
  *   REPLCONF capa bulkhead       it is an import, or a Bulkhead with replicaof
+ *   PSYNC id next SINCE offset   the replica's data has not changed since that earlier offset, so
+ *                                +CONTINUE may name another offset, as its last word
+ *   REPLCONF psync-since 1       asks whether the server knows that
  */
 #include <stdio.h>
 #include <string.h>
@@ -16,6 +19,7 @@
 #include "bulkhead/ipc/export.h"
 #include "commands.h"
 #include "commands/replicaof_commands.h"
+#include "feed/parent.h"
 #include "feed/replicas.h"
 #include "persist/export.h"
 #include "proxy.h"
@@ -107,7 +111,7 @@ static bool take_option(struct client *c, const struct arg *name, const struct a
 		set(c, REPLCONF_VALKEY, is_valkey_9(value));
 	} else if (arg_is(name, "ip-address")) {
 		return take_host(c, value);
-	} else {
+	} else if (!arg_is(name, "psync-since")) {
 		client_errorf(c, "ERR Unrecognized REPLCONF option: %.*s", (int)name->len,
 			      (const char *)name->ptr);
 		return false;
@@ -127,6 +131,8 @@ static void take_ack(const struct client *c, uint32_t argc, const struct arg *ar
 
 void proxy_replconf(struct client *c, uint32_t argc, const struct arg *argv)
 {
+	if (c->user == &loader_user && parent_answer(c, argc, argv))
+		return;
 	if (argc % 2 == 0) {
 		client_error(c, "ERR syntax error");
 		return;
@@ -178,13 +184,17 @@ void proxy_sync(struct client *c, uint32_t argc, const struct arg *argv)
 		begin(c, "");
 }
 
-static void add_replica(struct client *c, const struct arg *replid, const struct arg *offset)
+static void add_replica(struct client *c, uint32_t argc, const struct arg *argv)
 {
+	const struct arg *replid = &argv[1];
 	struct psync request = { .port = c->replconf >> REPLCONF_PORT_SHIFT,
 				 .export_flags = export_flags(c),
 				 .is_bulkhead = (c->replconf & REPLCONF_BULKHEAD) != 0 };
 	int64_t next; /* counts from 1 */
-	if (!arg_int(offset, INT64_MIN, INT64_MAX, &next)) {
+	int64_t since = 0;
+	request.has_since = argc == 5 && arg_is(&argv[3], "since");
+	if (!arg_int(&argv[2], INT64_MIN, INT64_MAX, &next) ||
+	    (request.has_since && !arg_int(&argv[4], 0, INT64_MAX, &since))) {
 		client_error(c, "ERR value is not an integer or out of range");
 	} else if (!cluster_mode(&proxy.settings).has_all_keys) {
 		client_error(c, LACKS_KEYS);
@@ -194,6 +204,7 @@ static void add_replica(struct client *c, const struct arg *replid, const struct
 		if (replid->len < sizeof(request.replid))
 			memcpy(request.replid, replid->ptr, replid->len);
 		request.offset = (uint64_t)next - 1;
+		request.since = (uint64_t)since;
 		replicas_add(c, &request);
 	}
 }
@@ -209,7 +220,7 @@ void proxy_psync(struct client *c, uint32_t argc, const struct arg *argv)
 		return;
 	}
 	if (!(c->replconf & REPLCONF_RDB_ONLY)) {
-		add_replica(c, &argv[1], &argv[2]);
+		add_replica(c, argc, argv);
 		return;
 	}
 	snprintf(greeting, sizeof(greeting), "+FULLRESYNC %.*s 0\r\n",

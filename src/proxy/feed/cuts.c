@@ -34,7 +34,7 @@ static bool read_number(const struct buf *reply, size_t *at, char type, uint64_t
 }
 
 /* The reply has the id and the position of each shard. */
-static bool read_cursor(const struct buf *reply, struct feed_cursor *cursor)
+bool cuts_read_cursor(const struct buf *reply, struct feed_cursor *cursor)
 {
 	uint64_t count, id;
 	size_t at = 0;
@@ -58,7 +58,7 @@ static void on_reply(struct pending *p, void *arg)
 	is_in_flight = false;
 	next_ms = proxy.mono_ms + RETRY_MS;
 	/* Another proxy may have started a feed since, which this one must not replace. */
-	if (!read_cursor(&p->reply, &cursor) || (id_now != 0 && id_now != cursor.id))
+	if (!cuts_read_cursor(&p->reply, &cursor) || (id_now != 0 && id_now != cursor.id))
 		return;
 	next_ms = proxy.mono_ms + (pause_ms < PAUSE_MS_MAX ? pause_ms : PAUSE_MS_MAX);
 	cuts.last = feed_locate(feed_node(), &cursor) ? cursor : (struct feed_cursor){ 0 };
@@ -83,27 +83,41 @@ static bool is_torn(void)
 	return proxy.gossip != NULL && proxy.gossip->closed.since_ms != 0;
 }
 
-void cuts_request(enum cuts_request what)
+int64_t cuts_make_id(void)
+{
+	uint64_t id;
+	rand_bytes(&id, sizeof(id));
+	return (int64_t)(id >> 1 | 1);
+}
+
+/* Without an order, the shards make no cut. */
+struct pending *cuts_send(const struct feed_order *order)
 {
 	const struct command *cmd = &command_table[COMMAND_shard_feed];
-	char digits[NUM_I64_MAX];
-	uint64_t id = 0;
-	if (is_in_flight || proxy.mono_ms < next_ms || hold_is_on(HOLD_RESHARD) ||
-	    is_a_shard_merging() || is_torn())
+	const struct feed_order o = order != NULL ? *order : (struct feed_order){ 0 };
+	const int64_t numbers[] = { o.new_id, o.next, o.follower };
+	char digits[3][NUM_I64_MAX];
+	struct arg argv[4] = { { (const uint8_t *)cmd->name, (uint32_t)strlen(cmd->name) } };
+	if (hold_is_on(HOLD_RESHARD) || is_a_shard_merging() || is_torn())
+		return NULL;
+	for (unsigned i = 0; i < 3; i++)
+		argv[i + 1] = (struct arg){ (const uint8_t *)digits[i],
+					    (uint32_t)num_format_i64(digits[i], numbers[i]) };
+	struct pending *p = route_for_nobody(cmd, 0, order != NULL ? 4 : 1, argv);
+	if (p != NULL)
+		p->accepts_stale = true; /* a member that is not the primary can feed too */
+	return p;
+}
+
+void cuts_request(enum cuts_request what)
+{
+	if (is_in_flight || proxy.mono_ms < next_ms)
 		return;
-	if (what == CUTS_START) {
-		rand_bytes(&id, sizeof(id));
-		id = id >> 1 | 1;
-	}
-	const struct arg argv[] = {
-		{ (const uint8_t *)cmd->name, (uint32_t)strlen(cmd->name) },
-		{ (const uint8_t *)digits, (uint32_t)num_format_i64(digits, (int64_t)id) },
-	};
-	struct pending *p = route_for_nobody(cmd, 0, what == CUTS_CONFIRM ? 1 : 2, argv);
+	const struct feed_order order = { .new_id = what == CUTS_START ? cuts_make_id() : 0 };
+	struct pending *p = cuts_send(what == CUTS_CONFIRM ? NULL : &order);
 	if (p == NULL)
 		return;
 	p->on_done = on_reply;
-	p->accepts_stale = true; /* a member that is not the primary can feed too */
 	is_in_flight = true;
 	cuts.sent++;
 }

@@ -7,7 +7,10 @@
 #ifndef BULKHEAD_PROXY_FEED_CUTS_H
 #define BULKHEAD_PROXY_FEED_CUTS_H
 
+#include "bulkhead/command/feed_cut.h"
 #include "bulkhead/feed/reader.h"
+
+struct pending;
 
 enum cuts_request {
 	CUTS_CONFIRM, /* only confirms the cuts of other proxies */
@@ -24,5 +27,11 @@ struct cuts {
 const struct cuts *cuts_state(void);
 /* Does nothing while a request is in flight or cannot be sent, so the caller must repeat it. */
 void cuts_request(enum cuts_request what);
+
+/* For requests of others, which cuts_state() does not show. The first returns NULL if it cannot be
+ * sent now; otherwise the caller sets on_done, and passes the reply to the second. */
+struct pending *cuts_send(const struct feed_order *order);
+bool cuts_read_cursor(const struct buf *reply, struct feed_cursor *cursor);
+int64_t cuts_make_id(void);
 
 #endif

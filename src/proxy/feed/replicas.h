@@ -9,6 +9,8 @@ struct client;
 struct psync {
 	char replid[FEED_REPLID_SIZE];
 	uint64_t offset; /* of the stream that the replica has */
+	uint64_t since;  /* its data is the same as at this offset, if has_since */
+	bool has_since;
 	uint32_t port;
 	uint32_t export_flags; /* enum export_flag */
 	bool is_bulkhead;

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "bulkhead/base/clock.h"
+#include "bulkhead/ipc/region.h"
 #include "budget.h"
 #include "proxy.h"
 #include "routing/feed_node.h"
@@ -21,20 +22,36 @@ void roster_publish(void)
 	struct feed_pin *pin = &proxy.page->feed.pin;
 	const uint64_t id = feed_status(feed_node()).id;
 	const struct feed_replica *oldest = NULL;
-	bool is_any_waiting = false;
+	const struct feed_parent *parent = &proxy.page->feed.parent;
+	bool is_any_waiting = parent->is_pending;
 	EACH_ENTRY (r) {
 		is_any_waiting |= r->state == FEED_WAITING;
 		if (r->is_pinned && r->id == id && (oldest == NULL || r->cuts < oldest->cuts))
 			oldest = r;
 	}
-	for (unsigned i = 0; oldest != NULL && i < proxy.shard_count; i++)
-		pin->position[i] = oldest->position[i];
-	pin->id = oldest != NULL ? id : 0;
+	const uint64_t *position = oldest != NULL ? oldest->position : NULL;
+	if (parent->made_ns != 0 && parent->id == id &&
+	    (position == NULL || parent->position[0] < position[0]))
+		position = parent->position;
+	for (unsigned i = 0; position != NULL && i < proxy.shard_count; i++)
+		pin->position[i] = position[i];
+	pin->id = position != NULL ? id : 0;
 	pin->keeps_all = is_any_waiting;
+}
+
+void roster_drop_parent(void)
+{
+	struct feed_parent *parent = &proxy.page->feed.parent;
+	parent->made_ns = 0;
+	parent->is_pending = false;
+	atomic_thread_fence(memory_order_seq_cst);
+	(void)region_punch(proxy.page, PROXYPAGE_BACKLOG_OFFSET, FEED_BACKLOG_BYTES);
 }
 
 void roster_start(void)
 {
+	if (proxy.page->feed.parent.is_pending)
+		roster_drop_parent();
 	EACH_ENTRY (r) {
 		r->is_pinned &= r->state == FEED_ONLINE || r->state == FEED_AWAY;
 		if (r->state != FEED_FREE)
@@ -124,24 +141,40 @@ bool roster_is_unverified(const struct feed_cursor *cursor)
 	return false;
 }
 
-bool roster_lacks_memory(uint64_t held_bytes)
+bool roster_lacks_memory(const uint64_t *position)
 {
-	return held_bytes > budget_limit(budget_is_above(NODE_LOAN_PERCENT) ? POOL_TIGHT_FEED_LAG
-									    : POOL_FEED_LAG);
+	const enum pool pool =
+		budget_is_above(NODE_LOAN_PERCENT) ? POOL_TIGHT_FEED_LAG : POOL_FEED_LAG;
+	return feed_held_bytes(feed_node(), position) >
+	       budget_limit(pool) + feed_large_bytes(feed_node(), position);
 }
 
-static bool may_resume(const struct feed_replica *r)
+/* Returns true if the rings are kept for a replica that has been at this place since then. */
+static bool may_resume(uint64_t id, const uint64_t *position, uint64_t since_ms)
 {
 	const uint64_t ttl_s = (uint64_t)proxy.settings.repl_backlog_ttl;
-	const uint64_t held = feed_held_bytes(feed_node(), r->position);
-	return r->is_pinned && r->id == feed_status(feed_node()).id &&
-	       held <= proxy.settings.repl_backlog_size && !roster_lacks_memory(held) &&
-	       (ttl_s == 0 || (proxy.mono_ms - r->heard_ms) / 1000 < ttl_s);
+	return id == feed_status(feed_node()).id &&
+	       feed_held_bytes(feed_node(), position) <= proxy.settings.repl_backlog_size &&
+	       !roster_lacks_memory(position) &&
+	       (ttl_s == 0 || (proxy.mono_ms - since_ms) / 1000 < ttl_s);
+}
+
+/* As in Redis, repl-backlog-ttl does not run on a replica, which may be promoted at any time. */
+static void review_parent(void)
+{
+	struct feed_parent *parent = &proxy.page->feed.parent;
+	if (proxy.settings.replicaof[0])
+		parent->used_ms = proxy.mono_ms;
+	if (!may_resume(parent->id, parent->position, parent->used_ms))
+		roster_drop_parent();
 }
 
 void roster_cron(void)
 {
-	if (proxy.page->feed.used == 0)
+	const struct feed_replicas *table = &proxy.page->feed;
+	if (table->parent.made_ns != 0)
+		review_parent();
+	else if (table->used == 0 && table->pin.id == 0 && !table->pin.keeps_all)
 		return;
 	EACH_ENTRY (r) {
 		if (r->state != FEED_AWAY)
@@ -149,7 +182,8 @@ void roster_cron(void)
 		const struct feed_replica latest = find_latest(r->host, r->port);
 		const bool has_returned =
 			latest.connected_ns > r->connected_ns && latest.state != FEED_WAITING;
-		r->is_pinned = !has_returned && may_resume(r);
+		r->is_pinned = r->is_pinned && !has_returned &&
+			       may_resume(r->id, r->position, r->heard_ms);
 		if (proxy.mono_ms - r->heard_ms > SHOWN_MS)
 			r->problem[0] = '\0';
 		if (has_returned || (!r->is_pinned && proxy.mono_ms - r->heard_ms > SHOWN_MS))

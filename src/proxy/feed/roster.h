@@ -24,9 +24,11 @@ void roster_advance(struct feed_replica *r, const struct feed_cursor *cursor);
 void roster_publish(void);
 /* Returns true if a replica may have discarded the transaction that ends at the cursor. */
 bool roster_is_unverified(const struct feed_cursor *cursor);
-/* Returns true if the node has no memory to keep so many bytes for a replica. */
-bool roster_lacks_memory(uint64_t held_bytes);
-/* Applies the limits to the disconnected replicas. */
+/* Returns true if the node has no memory to keep the rings from these positions on. */
+bool roster_lacks_memory(const uint64_t *position);
+/* Forgets the feed's parent, and frees its backlog. */
+void roster_drop_parent(void);
+/* Applies the limits to the disconnected replicas and to the parent. */
 void roster_cron(void);
 
 #endif

@@ -184,7 +184,7 @@ void stream_check_lag(struct link *l)
 			  feed_next(feed_node(), &l->acked, NULL, &oldest) &&
 			  oldest.closed_ms < proxy.mono_ms;
 	l->entry->lag_ms = lags ? proxy.mono_ms - oldest.closed_ms : 0;
-	if (!is_over && !roster_lacks_memory(held))
+	if (!is_over && !roster_lacks_memory(l->acked.position))
 		return;
 	proxy_stats()->output_buffer_limit_disconnections++;
 	l->entry->is_pinned = false;

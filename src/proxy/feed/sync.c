@@ -8,8 +8,10 @@
 #include "bulkhead/ipc/follower.h"
 #include "feed/cuts.h"
 #include "feed/link.h"
+#include "feed/parent.h"
 #include "feed/roster.h"
 #include "persist/export.h"
+#include "reply/reply.h"
 #include "routing/feed_node.h"
 #include "session/ending.h"
 #include "session/loader.h"
@@ -117,24 +119,47 @@ static bool asks_from(const struct link *l, uint64_t id, uint64_t offset)
 	       (l->request.offset == offset || l->request.offset + FEED_GETACK_BYTES == offset);
 }
 
+/* Finds the cut of this feed at which the replica is. It may lack the GETACK before it. No batch
+ * ends at the start of a feed, so the bytes before that are of its parent. */
+static bool find_cut(const struct link *l, const struct feed_cursor *last, struct buf *lacked,
+		     struct feed_cursor *ret)
+{
+	if (!asks_from(l, last->id, l->request.offset) ||
+	    !feed_seek(feed_node(), last, l->request.offset, 0, ret) ||
+	    !asks_from(l, ret->id, ret->offset) || ret->cuts == 0 || roster_is_unverified(ret))
+		return false;
+	if (l->request.offset < ret->offset)
+		buf_append_str(lacked, FEED_GETACK);
+	return true;
+}
+
 static bool resume(struct link *l, const struct feed_cursor *last)
 {
-	char line[64];
-	struct feed_cursor cursor;
-	if (!asks_from(l, last->id, l->request.offset) ||
-	    !feed_seek(feed_node(), last, l->request.offset, &cursor) ||
-	    !asks_from(l, cursor.id, cursor.offset) || roster_is_unverified(&cursor))
-		return false;
-	log_info("replica %s:%u resumes, %" PRIu64 " bytes behind", l->entry->host, l->entry->port,
-		 last->offset - cursor.offset);
-	proxy_stats()->sync_partial_ok++;
-	snprintf(line, sizeof(line), "+CONTINUE %s\r\n", l->request.replid);
-	link_write(l, line);
-	if (l->request.offset < cursor.offset)
-		link_write(l, FEED_GETACK);
-	begin_at(l, FEED_ONLINE, &cursor);
-	read_acks(l);
-	return true;
+	char replid[FEED_REPLID_SIZE];
+	struct buf lacked = { 0 };
+	struct feed_cursor cut;
+	const bool may_resume =
+		find_cut(l, last, &lacked, &cut) || (parent_continue(&l->request, &lacked, &cut) &&
+						     cut.id == last->id && cut.cuts <= last->cuts);
+	if (may_resume) {
+		struct buf *out = output_tail(&l->client->out);
+		const uint64_t offset = cut.offset - lacked.len;
+		log_info("replica %s:%u resumes, %" PRIu64 " bytes behind", l->entry->host,
+			 l->entry->port, last->offset - offset);
+		proxy_stats()->sync_partial_ok++;
+		proxy_stats()->net_repl_output_bytes += lacked.len;
+		feed_replid(cut.id, replid);
+		buf_printf(out, "+CONTINUE %s", replid);
+		if (l->request.has_since)
+			buf_printf(out, " %" PRIu64, offset);
+		buf_append_str(out, "\r\n");
+		buf_append(out, lacked.data, lacked.len);
+		client_wrote(l->client);
+		begin_at(l, FEED_ONLINE, &cut);
+		read_acks(l);
+	}
+	buf_free(&lacked);
+	return may_resume;
 }
 
 /* ---- refusals ---- */

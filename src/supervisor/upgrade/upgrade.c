@@ -478,7 +478,7 @@ static bool accept_report(struct admin_client *client, const char *report)
 	admin_out(client, "%s: version %s, abi %u; programs and configuration are usable\n",
 		  origin.program, v.release, v.abi);
 	if (service_pid(SERVICE_FOLLOWER) != 0)
-		admin_out(client, "this replica needs a full sync with its master afterwards\n");
+		admin_out(client, "this replica may need a full sync with its master afterwards\n");
 	if (!sup->node.upgrade.keeps_memory)
 		admin_out(client, "%s: connections are closed and the data is reloaded from disk\n",
 			  why);

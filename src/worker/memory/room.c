@@ -60,8 +60,10 @@ void upkeep_look_at_pause(struct worker *w)
 		       log_words_refusal(&w->page->log) != 0 ||
 		       gate_has(w->page, GATE_HOLDING | GATE_MERGING) ||
 		       atomic_load_explicit(&w->clock->is_resharding, memory_order_relaxed);
+	/* A replica also leaves expiry to its master between two followers (ADR 265). */
 	w->shard.is_importing =
 		w->settings.import_mode ||
+		(w->settings.replicaof[0] && w->settings.replica_read_only) ||
 		atomic_load_explicit(&w->clock->import.holders, memory_order_relaxed) > 0;
 	w->shard.takes_stored_data =
 		w->shard.is_importing || w->clock->import.fillers > 0 || copies_a_dataset(w);

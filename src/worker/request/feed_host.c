@@ -6,16 +6,19 @@
 
 static struct feed feed;
 
-static void cut(void *arg, uint64_t new_id)
+static void cut(void *arg, const struct feed_order *order)
 {
 	(void)arg;
-	if (new_id == FEED_CUT_OF_EXPORT) {
+	if (order->is_of_export) {
 		feed_cut_for_export(&feed);
 		return;
 	}
-	if (new_id != 0)
-		feed_start(&feed, new_id);
-	feed_cut(&feed);
+	if (order->follower != 0)
+		feed_watch_writers(&feed, (uint64_t)order->follower);
+	if (order->new_id != 0)
+		feed_start(&feed, (uint64_t)order->new_id, (uint64_t)order->next);
+	if (order->next == 0)
+		feed_cut(&feed);
 }
 
 void feed_host_start(struct worker *w)

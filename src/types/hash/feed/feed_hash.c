@@ -18,9 +18,10 @@ static void set_ttl(struct feed *f, const struct effect *e, uint64_t expire_ms)
 
 static void set(struct feed *f, const struct effect *e, uint64_t expire_ms)
 {
-	feed_command(f, e, feed_optional(f, FEED_HSET), 2);
+	feed_element(f, e, FEED_HSET, 2);
 	feed_bytes(f, e->member, e->member_len);
 	feed_bytes(f, e->value, e->value_len);
+	feed_end_element(f);
 	if (expire_ms != 0)
 		set_ttl(f, e, expire_ms);
 }
@@ -45,8 +46,9 @@ static void translate(struct feed *f, const struct effect *e)
 		set_ttl(f, e, e->expire_ms);
 		break;
 	case EFFECT_HASH_REMOVE:
-		feed_command(f, e, feed_optional(f, FEED_HDEL), 1);
+		feed_element(f, e, FEED_HDEL, 1);
 		feed_bytes(f, e->member, e->member_len);
+		feed_end_element(f);
 		break;
 	default:
 		BH_NEVER("no effect on a hash");

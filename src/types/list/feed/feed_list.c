@@ -72,8 +72,9 @@ static void translate(struct feed *f, const struct effect *e)
 		begin_lset(f, e, e->offset);
 		feed_bytes(f, e->value, e->value_len);
 	} else if (e->offset == 0 || ed == NULL || e->offset == ed->count) {
-		feed_command(f, e, feed_optional(f, e->offset == 0 ? FEED_LPUSH : FEED_RPUSH), 1);
+		feed_element(f, e, e->offset == 0 ? FEED_LPUSH : FEED_RPUSH, 1);
 		feed_bytes(f, e->value, e->value_len);
+		feed_end_element(f);
 	} else {
 		insert_within(f, e, ed);
 	}

@@ -130,10 +130,21 @@ static bool put_idmp(struct feed *f, const struct effect *e)
 	return true;
 }
 
+/* COPY and the like emit a stream that is complete already. XADD takes only one entry, so a long
+ * stream is much smaller as a payload. */
+static bool is_of_long_copy(const struct feed *f, const struct effect *e)
+{
+	enum { LONG_ENTRIES = 1000 };
+	const struct stream *s = stream_now(f, e);
+	return s->length > LONG_ENTRIES && stream_id_compare(e->id, s->last) < 0;
+}
+
 static bool write_command(struct feed *f, const struct effect *e)
 {
 	switch (e->kind) {
 	case EFFECT_STREAM_ADD:
+		if (is_of_long_copy(f, e))
+			return false;
 		add(f, e);
 		return true;
 	case EFFECT_STREAM_INSERT:

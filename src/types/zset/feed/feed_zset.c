@@ -11,15 +11,17 @@ static void translate(struct feed *f, const struct effect *e)
 		return;
 	}
 	if (e->kind == EFFECT_ZSET_REMOVE) {
-		feed_command(f, e, feed_optional(f, FEED_ZREM), 1);
+		feed_element(f, e, FEED_ZREM, 1);
 	} else {
-		feed_command(f, e,
-			     feed_optional(f,
-					   e->kind == EFFECT_ZSET_ADD ? FEED_ZINCRBY : FEED_ZADD),
-			     2);
+		if (e->kind == EFFECT_ZSET_ADD)
+			feed_command(f, e, feed_optional(f, FEED_ZINCRBY), 2);
+		else
+			feed_element(f, e, FEED_ZADD, 2);
 		feed_bytes(f, score, num_format_double(score, e->score));
 	}
 	feed_bytes(f, e->member, e->member_len);
+	if (e->kind != EFFECT_ZSET_ADD)
+		feed_end_element(f);
 }
 
 const struct feed_type zset_feed = { FEED_METHODS(translate) };
