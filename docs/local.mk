@@ -155,6 +155,7 @@ EXTRA_DIST += \
 	docs/adr/0260-a-partition-with-one-writer-is-plain.md \
 	docs/adr/0261-commands-are-handled-in-batches.md \
 	docs/adr/0262-idle-values-are-compressed-in-place.md \
+	docs/adr/0265-a-feed-continues-its-former-masters-stream.md \
 	docs/adr/0206-packages-are-built-with-a-profile.md \
 	docs/adr/0166-leading-commands-of-a-transaction-run-first.md \
 	docs/adr/0171-every-replica-is-a-prefix.md \
