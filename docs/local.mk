@@ -160,6 +160,7 @@ EXTRA_DIST += \
 	docs/adr/0264-selected-keys-are-restored-by-an-import.md \
 	docs/adr/0267-clients-see-redis-8-8-and-may-broadcast.md \
 	docs/adr/0263-a-promoted-node-closes-misinformed-connections.md \
+	docs/adr/0265-a-feed-continues-its-former-masters-stream.md \
 	docs/adr/0206-packages-are-built-with-a-profile.md \
 	docs/adr/0166-leading-commands-of-a-transaction-run-first.md \
 	docs/adr/0171-every-replica-is-a-prefix.md \
