@@ -369,12 +369,13 @@ static bool restore_version(unsigned version)
 START_TEST(test_restore_of_other_versions)
 {
 	harness_open(&h, 0, 1);
-	for (unsigned version = 0; version <= 14; version++)
+	for (unsigned version = 0; version <= 15; version++)
 		ck_assert(restore_version(version));
 	assert_reply("GET r", "$3|abc|");
 	ck_assert(restore_version(80)); /* Valkey 9 */
-	ck_assert(!restore_version(15));
-	ck_assert(!restore_version(81));
+	ck_assert(restore_version(81));
+	ck_assert(!restore_version(16));
+	ck_assert(!restore_version(82));
 	ck_assert(!restore_version(255));
 	harness_close(&h);
 }
