@@ -83,7 +83,8 @@ static void fill_options(const struct settings *s, struct credentials_options *o
 	};
 	COPY(options->key_passphrase, s->tls_key_file_pass);
 	COPY(options->client_key_passphrase, s->tls_client_key_file_pass);
-	COPY(options->peer_names, s->tls_peer_names);
+	if (is_used_by(ROLE_GOSSIP, s))
+		COPY(options->peer_names, s->tls_peer_names);
 	COPY(options->protocols, s->tls_protocols);
 	COPY(options->ciphers, s->tls_ciphers);
 	COPY(options->ciphersuites, s->tls_ciphersuites);
@@ -203,7 +204,7 @@ void certificates_open(struct node *node, const char *dir)
 	code = current < 0 ? EX_CONFIG : keep_inherited() ? EX_OK : check(node, current, error);
 	/* An expired certificate must not keep the data and the other listeners down. */
 	if (code == EX_TEMPFAIL)
-		log_warn("TLS: %s; clients will refuse it", error);
+		log_warn("TLS: %s; it will be refused", error);
 	else if (code != 0)
 		fatal(code == EX_CONFIG ? EX_CONFIG : EX_OSERR, "TLS: %s", error);
 	node->certificates = current;

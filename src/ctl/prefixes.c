@@ -1,6 +1,6 @@
 /* `bulkheadctl prefixes` walks the keys as an ordinary client, with SCAN, MEMORY USAGE and PTTL.
- * None of those counts as a use of a key, and none takes longer for a large value. The batches are
- * short and a pause follows each, so that other clients' requests pass between them. */
+ * None of those counts as a use of a key, and none looks at more than 1,000 elements. The batches
+ * are short and a pause follows each, so that other clients' requests pass between them. */
 #include "commands.h"
 
 #include <inttypes.h>
@@ -20,7 +20,7 @@
 
 #define WHO "bulkheadctl prefixes"
 #define BATCH_KEYS "100"
-#define SAMPLED_ELEMENTS "16"
+#define SAMPLED_ELEMENTS "1000"
 
 enum { ROWS_DEFAULT = 20, ROWS_MAX = 1000, LARGEST_KEYS = 5, NAME_BYTES = 128 };
 /* A pause is so many times as long as its batch, so it grows with the node's load. */
@@ -49,6 +49,7 @@ struct report {
 	uint64_t held_keys; /* by the node, at the start */
 	bool is_cluster_mode;
 	struct large_key largest[LARGEST_KEYS];
+	uint64_t dataset_bytes; /* as INFO has them */
 	struct prefix_table table;
 };
 
@@ -204,10 +205,14 @@ static void scan_node(struct report *r)
 	struct buf info = { 0 };
 	const char *text;
 
-	call(r->client, 4, (const char *const[]){ "INFO", "replication", "cluster", "keyspace" },
+	call(r->client, 5,
+	     (const char *const[]){ "INFO", "memory", "replication", "cluster", "keyspace" },
 	     &info);
 	buf_append(&info, "", 1);
 	(void)next_reply("INFO", &info, &(size_t){ 0 }, &text);
+	const char *dataset = strstr(text, "\nused_memory_dataset:");
+
+	r->dataset_bytes = dataset ? strtoull(strchr(dataset, ':') + 1, NULL, 10) : 0;
 	r->is_cluster_mode = strstr(text, "\ncluster_enabled:1") != NULL;
 	if (strstr(text, "\nrole:slave")) /* only strong mode needs it, so it may fail */
 		(void)client_call(r->client, "READONLY");
@@ -256,6 +261,22 @@ static const char *key_text(const struct large_key *key)
 static double percent(uint64_t part, uint64_t whole)
 {
 	return whole > 0 ? 100.0 * (double)part / (double)whole : 0;
+}
+
+/* One huge element in a large collection is either missed by the sample, or multiplied. */
+static void warn_of_estimates(const struct report *r)
+{
+	enum { TOLERATED_BYTES = 4 << 20 };
+	const uint64_t found = r->table.total.bytes, all = r->dataset_bytes;
+	const bool is_whole = !r->is_cluster_mode && strcmp(r->pattern, "*") == 0;
+
+	if (found > all + all / 4 + TOLERATED_BYTES ||
+	    (is_whole && found + found / 2 + TOLERATED_BYTES < all))
+		fprintf(stderr,
+			WHO
+			": the data takes %.1f MiB in all. Collections of over " SAMPLED_ELEMENTS
+			" elements are estimated; MEMORY USAGE KEY SAMPLES 0 is exact\n",
+			(double)all / (1 << 20));
 }
 
 static void print_text(const struct report *r)
@@ -366,5 +387,7 @@ int prefixes_run(const struct control_place *place, int argc, char **argv)
 	client_close(r.client);
 	prefix_table_finish(&r.table, rows_max);
 	(is_json ? print_json : print_text)(&r);
+	fflush(stdout);
+	warn_of_estimates(&r);
 	return 0;
 }

@@ -74,6 +74,8 @@ static void write_leaders(const struct summary_ranking *r, const char *prefix, d
 /* The rate of a sum of waiting times is the mean number of clients that wait. */
 static void write_waits(const struct summary *s, struct buf *out)
 {
+	enum { NEW_PRIMARY_S = 600 };
+
 	buf_printf(out, "with waits: p50 %s, p99 %s\nclients waiting for:",
 		   duration(s->requests.p50_s).text, duration(s->requests.p99_s).text);
 	write_leaders(&s->waits, "", 1, "", out);
@@ -81,6 +83,14 @@ static void write_waits(const struct summary *s, struct buf *out)
 		buf_append_str(out, "busy shards:");
 		write_leaders(&s->shard_waits, "shard ", 1, " clients", out);
 	}
+	/* The clients of a lost primary have waited there, or on their own machines. */
+	for (const struct summary_primary *p = s->primary; p < s->primary + s->primary_count; p++) {
+		if (p->age_s < NEW_PRIMARY_S)
+			buf_printf(out, "new primary: node %s, for %.0f s (%s)\n", p->node,
+				   p->age_s, p->reason);
+	}
+	if (strcmp(s->role, "replica") == 0)
+		buf_append_str(out, "clients of primary-port are counted on the primary\n");
 	buf_append_str(out, "time in commands:");
 	write_leaders(&s->command_time, "", 100, "%", out);
 }

@@ -1,4 +1,6 @@
 /* Contexts from the bundles that the supervisor makes (base/credentials.h). */
+#include <openssl/x509v3.h>
+#include <string.h>
 #include <sysexits.h>
 #include <time.h>
 
@@ -45,6 +47,21 @@ struct tls_context *tls_context_from_bundle(int fd, enum tls_mode mode, char err
 	return context;
 }
 
+/* Returns true if peers that admit `names` would accept the certificate, or if there are none. */
+static bool has_peer_name(const struct tls_context *context, const char *names)
+{
+	X509 *cert = SSL_CTX_get0_certificate(context->ssl);
+	bool has_names = false;
+
+	for (size_t len; *(names += strspn(names, " \t")) != '\0'; names += len) {
+		len = strcspn(names, " \t");
+		if (X509_check_host(cert, names, len, TLS_PEER_NAME_FLAGS, NULL) == 1)
+			return true;
+		has_names = true;
+	}
+	return !has_names;
+}
+
 static int check_mode(const struct credentials *credentials, enum tls_mode mode,
 		      enum credential_kind cert, char *error)
 {
@@ -57,11 +74,16 @@ static int check_mode(const struct credentials *credentials, enum tls_mode mode,
 	if (!context)
 		return EX_CONFIG;
 	(void)tls_context_validity(context, &not_before_s, &not_after_s);
+	const char *fault = now_s < not_before_s  ? "is not valid yet"
+			    : now_s > not_after_s ? "has expired"
+			    : has_peer_name(context, config.peer_names)
+				    ? NULL
+				    : "has none of tls-peer-names";
+
 	tls_context_destroy(context);
-	if (now_s >= not_before_s && now_s <= not_after_s)
+	if (!fault)
 		return EX_OK;
-	(void)tls_refuse(error, "%s: the certificate %s", credentials->file[cert].name,
-			 now_s < not_before_s ? "is not valid yet" : "has expired");
+	(void)tls_refuse(error, "%s: the certificate %s", credentials->file[cert].name, fault);
 	return EX_TEMPFAIL;
 }
 

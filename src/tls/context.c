@@ -140,8 +140,7 @@ static bool set_peer_names(SSL_CTX *ssl, const char *list, char *error)
 	X509_VERIFY_PARAM *param = SSL_CTX_get0_param(ssl);
 	bool has_name = false;
 
-	X509_VERIFY_PARAM_set_hostflags(param, X509_CHECK_FLAG_ALWAYS_CHECK_SUBJECT |
-						       X509_CHECK_FLAG_NO_WILDCARDS);
+	X509_VERIFY_PARAM_set_hostflags(param, TLS_PEER_NAME_FLAGS);
 	for (const char *at = list ? list : ""; *(at += strspn(at, " \t")) != '\0';) {
 		const size_t len = strcspn(at, " \t");
 

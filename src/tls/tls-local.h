@@ -6,6 +6,8 @@
 
 #include "bulkhead/tls/context.h"
 
+#define TLS_PEER_NAME_FLAGS (X509_CHECK_FLAG_ALWAYS_CHECK_SUBJECT | X509_CHECK_FLAG_NO_WILDCARDS)
+
 struct tls_context {
 	SSL_CTX *ssl;
 	SSL_CTX *connecting; /* of a peer with a client certificate; otherwise NULL */

@@ -156,10 +156,12 @@ def test_an_upgrade_records_its_edits_and_keeps_unwritten_lines(make_cluster):
 def test_changes_of_functions_and_a_failover_are_recorded(make_cluster):
     node = make_cluster(shards=2, config="audit-log = audit.json\n")
     load = ["FUNCTION", "LOAD", "REPLACE", "#!lua name=billing\nredis.register_function('fee', function() return 1 end)"]
-    send_all(node, load, ["FUNCTION", "DELETE", "billing"], ["FUNCTION", "RESTORE", "maxmemory"], ["MULTI"], load, ["EXEC"], ["FAILOVER"])
+    send_all(node, load, ["FUNCTION", "DELETE", "billing"], ["FUNCTION", "RESTORE", "maxmemory"], ["MULTI"], load, ["EXEC"], ["FAILOVER"],
+             ["CLIENT", "PAUSE", 1])
     node.stop()
-    assert brief(node.directory / "audit.json")[:5] == ["command default " + line for line in (
-        "function|load ok", "function|delete billing ok", "function|restore failed", "function|load ok", "failover failed")]
+    assert brief(node.directory / "audit.json")[:6] == ["command default " + line for line in (
+        "function|load billing ok", "function|delete billing ok", "function|restore failed", "function|load ok", "failover failed",
+        "client|pause ok")]
 
 
 def test_signals_and_a_replaced_index_are_recorded(make_cluster):

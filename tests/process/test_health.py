@@ -5,6 +5,7 @@ import os
 import re
 import shutil
 import signal
+import time
 
 import pytest
 import redis
@@ -186,6 +187,17 @@ def test_a_warning_precedes_maxmemory_unless_keys_can_be_evicted(make_cluster):
         await_conditions(node, *names)
     client.config_set("maxmemory", 2 * used)
     await_conditions(node)
+
+
+def test_a_warning_precedes_node_memory(make_cluster):
+    node = make_cluster(shards=1, maxmemory=0, node_memory="200mb")
+    client = node.client()
+    for i in range(200):
+        client.set(i, "j" * (1 << 20))
+        time.sleep(0.25)
+        if found := conditions(node):
+            break
+    assert [c["condition"] for c in found] == ["memory_low"] and "node-memory" in found[0]["text"] and i > 100
 
 
 def test_limits_that_reject_clients(make_cluster):

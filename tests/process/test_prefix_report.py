@@ -24,6 +24,20 @@ def keys_by_prefix(node, *options):
     return {row["prefix"]: row["keys"] for row in report_of(node, *options)["prefixes"]}
 
 
+def test_one_huge_element(make_cluster):
+    node = make_cluster()
+    client, huge = node.client(), "x" * (12 << 20)
+    for count in 300, 5000:
+        client.flushall()
+        client.hset("hash", mapping={**dict.fromkeys(range(count), 1), "huge": huge})
+        client.sadd("set", huge, *range(count))
+        client.zadd("zset", {huge: 0, **dict.fromkeys(range(count), 1)})
+        assert all(12 << 20 < client.memory_usage(key, samples=0) < 13 << 20 for key in ("hash", "set", "zset"))
+        harness.await_event("it is counted", lambda: 36 << 20 < client.info("memory")["used_memory_dataset"] < 40 << 20)
+        done = node.ctl("prefixes", "--json", check=False)
+        assert (36 << 20 < json.loads(done.stdout)["bytes"] < 39 << 20 and not done.stderr) if count == 300 else "are estimated" in done.stderr
+
+
 def letters(rng, count):
     return "".join(rng.choices("abcdefghijklmnopqrstuvwxyz", k=count))
 

@@ -264,6 +264,16 @@ def test_renewed_files_come_into_use_by_themselves(make_node, ca, tmp_path):
     assert node.log().count("certificates reloaded") == 1
 
 
+def test_a_member_refuses_a_certificate_that_its_peers_would(make_mesh, ca):
+    (node,) = make_mesh([1], cluster_secret="", tls_peer_names="other .db.example", **ca.settings(ca.issue("a", hosts="DNS:a.db.example")))
+
+    def switch(cert, key):
+        node.redis.execute_command("CONFIG", "SET", "tls-cert-file", str(cert), "tls-key-file", str(key))
+    with pytest.raises(redis.ResponseError, match="has none of tls-peer-names"):
+        switch(*ca.issue("application", hosts="DNS:app.example"))
+    switch(*ca.issue("other"))
+
+
 def test_an_upgrade_reads_changed_certificates(make_node, ca, other_ca, tmp_path):
     live = Identity(tmp_path / "live.crt", tmp_path / "live.key")
     for source, target in zip(ca.server, live):

@@ -155,6 +155,18 @@ def test_a_handover(make_mesh):
     await_event("a write has waited for the handover", has_waited, every=0.5)
 
 
+def test_a_crash_of_the_primary(make_mesh):
+    mesh = make_mesh([1, 1, 1], writers="primary")
+    old = primary_of(mesh)
+    old.crash()
+    others = [node for node in mesh if node is not old]
+    new = primary_of(others)
+    for node in others:
+        shown = await_event("top names it", lambda node=node: re.search(
+            rf"(?s)new primary: node {new.node_id}, for \d+ s \(.*", node.ctl("top", "--count", "1")), every=0.1)[0]
+        assert ("are counted on the primary" in shown) == (node is not new)
+
+
 def test_deliberate_waits_do_not_count(make_cluster):
     node = make_cluster()
     client = node.client()

@@ -97,7 +97,7 @@ void run_memory_usage(struct exec *x)
 	uint64_t bytes = arena_usable(x->sh, e) + TABLE_SHARE_BYTES;
 	if (e->flags & ENTRY_TTL)
 		bytes += TABLE_SHARE_BYTES;
-	bytes += value_stored_bytes(x->sh, e, (uint64_t)samples);
+	bytes += value_stored_bytes(x->sh, e, samples != 0 ? (uint64_t)samples : UINT64_MAX);
 	resp_write_int(x->reply, (int64_t)bytes);
 }
 

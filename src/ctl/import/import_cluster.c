@@ -93,7 +93,7 @@ static bool reconnect_partitions(struct import *im)
 	c->has_begun = c->has_failed_over = false;
 	replace_server(im, import_router_open(im));
 	c->has_begun = import_partitions_connect(im);
-	if (c->has_begun)
+	if (c->has_begun && !im->is_dry_run)
 		fputs("importing into the primary of each partition\n", stderr);
 	return c->has_begun;
 }
@@ -120,7 +120,8 @@ bool import_cluster_reconnect(struct import *im)
 	c->deposed_looks = 0;
 	replace_server(im, next);
 	client_follow(next, &(struct client_follower){ on_handover, on_wait, im });
-	fprintf(stderr, "importing into the primary, node %u\n", c->used.node->id);
+	if (!im->is_dry_run)
+		fprintf(stderr, "importing into the primary, node %u\n", c->used.node->id);
 	return true;
 }
 

@@ -149,6 +149,18 @@ static void name_settings(struct audit_event *e, uint32_t argc, const struct arg
 	}
 }
 
+/* The first line of a library is "#!lua name=NAME". */
+static void name_library(struct audit_event *e, struct arg code)
+{
+	static const char head[] = "#!lua name=";
+	size_t end = strlen(head);
+	if (code.len < end || memcmp(code.ptr, head, end) != 0)
+		return;
+	while (end < code.len && code.ptr[end] > ' ')
+		end++;
+	AUDIT_ADD(e->object, code.ptr + strlen(head), end - strlen(head));
+}
+
 /* Names only users, settings, indexes, libraries and databases: any other argument may be a
  * secret. */
 static void name_objects(struct audit_event *e, const struct command *cmd, unsigned db,
@@ -165,6 +177,8 @@ static void name_objects(struct audit_event *e, const struct command *cmd, unsig
 		AUDIT_ADD(e->object, argv[1].ptr, argv[1].len);
 	} else if (cmd->id == COMMAND_function_delete && argc > 2) {
 		AUDIT_ADD(e->object, argv[2].ptr, argv[2].len);
+	} else if (cmd->id == COMMAND_function_load) {
+		name_library(e, argv[argc - 1]);
 	} else if (cmd->id == COMMAND_flushdb) {
 		snprintf(e->object, sizeof(e->object), "%u", db);
 	} else if (cmd->id == COMMAND_config_set || cmd->id == COMMAND_ft_config) {

@@ -117,9 +117,12 @@ static void check_shard(const struct node *node, uint32_t shard, struct health *
 }
 
 /* Under a volatile policy, a few keys with a TTL do not put the refusal off for long. */
-static void check_maxmemory(const struct node *node, struct health *h)
+static void check_memory(const struct node *node, struct health *h)
 {
-	enum { WARNING_PERCENT = 90 };
+	enum { WARNING_PERCENT = 90, NODE_WARNING_PERCENT = 80 };
+	const struct node_memory *m = &node->clock_page->memory;
+	const uint64_t node_limit = m->limit, all = m->used, transient = m->transient;
+	const uint64_t used = all > transient ? all - transient : 0;
 	const uint64_t limit = node->settings.maxmemory;
 	uint64_t bytes = 0, keys = 0, evictable = 0;
 
@@ -132,8 +135,13 @@ static void check_maxmemory(const struct node *node, struct health *h)
 		keys += shardpage_sum(page, page->keys);
 		evictable += page->usage.evictable_keys;
 	}
-	if (limit != 0 && bytes > limit / 100 * WARNING_PERCENT &&
-	    !settings_is_cache(&node->settings) && 2 * evictable < keys)
+	if (settings_is_cache(&node->settings) || 2 * evictable >= keys)
+		return;
+	if (node_limit != 0 && used > node_limit / 100 * NODE_WARNING_PERCENT)
+		health_add(
+			h, HEALTH_MEMORY_LOW, amount(100 * used / node_limit, "% of it").text,
+			"the node nearly fills node-memory, and writes will be refused at 90 %%");
+	if (limit != 0 && bytes > limit / 100 * WARNING_PERCENT)
 		health_add(h, HEALTH_MEMORY_LOW, amount(100 * bytes / limit, "% of it").text,
 			   "the data nearly fills maxmemory, and writes will be refused there");
 }
@@ -522,7 +530,7 @@ void health_evaluate(const struct node *node, struct health *ret)
 	for (uint32_t i = 0; i < node->shards; i++)
 		check_shard(node, i, ret);
 	tasks_check_health(node, ret);
-	check_maxmemory(node, ret);
+	check_memory(node, ret);
 	check_clients(node, ret);
 	search_report_health(node, ret);
 	check_oom_kills(ret);

@@ -201,18 +201,35 @@ static bool table_shed(struct shard *sh, void *value, unsigned blocks)
 	return true;
 }
 
+struct sizes {
+	const struct shard *sh;
+	uint64_t bytes;
+};
+
+static void add_size(void *field, void *arg)
+{
+	struct sizes *s = arg;
+	s->bytes += arena_usable(s->sh, field);
+}
+
+/* Unlike in the other types, 0 samples give an estimate, because HRANDFIELD asks for that. */
 static uint64_t table_bytes(const struct shard *sh, const void *value, uint64_t samples)
 {
 	enum { BUCKET_SHARE = 12 };
 	const struct hash_table *t = value;
 	void *some[HASH_SAMPLES_MAX];
-	uint64_t bytes = 0, count = t->fields.count;
-	size_t n = hash_table_sample(t, samples, some);
+	struct sizes s = { sh, 0 };
+	const uint64_t count = t->fields.count;
+	const size_t n = samples < count ? hash_table_sample(t, samples, some) : 0;
 	for (size_t i = 0; i < n; i++)
-		bytes += arena_usable(sh, some[i]);
+		add_size(some[i], &s);
 	if (n > 0)
-		bytes = (uint64_t)((unsigned __int128)bytes * count / n);
-	return bytes + arena_usable(sh, t) + count * BUCKET_SHARE +
+		s.bytes = (uint64_t)((unsigned __int128)s.bytes * count / n);
+	for (uint64_t cursor = 0; samples >= count;) {
+		if ((cursor = dict_scan(&t->fields, cursor, add_size, &s)) == 0)
+			break;
+	}
+	return s.bytes + arena_usable(sh, t) + count * BUCKET_SHARE +
 	       t->expiring.count * sizeof(struct hash_due);
 }
 
