@@ -293,5 +293,7 @@ bool upkeep_idle_step(struct worker *w)
 		sh->wants_trim = arena_trim(sh);
 	else if (may_keep_reserve(w))
 		more |= maintain_reserve(w);
+	else if (sh->takes_stored_data)
+		more |= arena_give_back(sh);
 	return more || sh->wants_trim || w->expire_is_behind || w->evict_is_behind;
 }

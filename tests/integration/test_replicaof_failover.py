@@ -217,6 +217,42 @@ def test_a_promoted_server_keeps_its_own_replica(master, pair, launch, kind, out
     assert fail_over(new, other) == outcome == assert_follows(last, new)
 
 
+def test_a_count_on_a_replica_is_no_write(master, pair):
+    both = pair()
+    master.send("SELECT 0; PFADD visitors a b", *both)
+    for replica in both:
+        assert call(replica, "PFCOUNT", "visitors") == call(replica, "EVAL", "return redis.call('PFCOUNT', KEYS[1])", 1, "visitors") == 2
+    master.crash()
+    assert fail_over(*both) == CONTINUED
+
+
+def test_a_full_cache_is_continued(start):
+    old, new, other = (start(kind, maxmemory="6mb", maxmemory_policy="allkeys-lru") for kind in ("one_shard", "four_shards", "one_shard"))
+    for replica in new, other:
+        call(replica, "REPLICAOF", "127.0.0.1", old.port)
+        await_link(replica, "up")
+    wire = old.wire()
+    for batch in range(60):
+        wire.pipeline([["SET", f"{batch}:{i}", os.urandom(4000)] for i in range(50)])
+    assert wire("WAIT", 2, 60000) == 2 and info(old, "stats")["evicted_keys"] != "0"
+    assert contents(new) == contents(other) == contents(old)
+    call(new, "CONFIG", "SET", "maxmemory", 0)
+    assert fail_over(new, other) == CONTINUED
+
+
+def test_a_replica_returns_freed_memory(start):
+    old, replica = start("one_shard"), start("one_shard")
+    call(replica, "REPLICAOF", "127.0.0.1", old.port)
+    await_link(replica, "up")
+    wire = old.wire()
+    for batch in range(60):
+        wire.pipeline([["SET", f"{batch}:{i}", os.urandom(10000)] for i in range(100)])
+    assert wire("WAIT", 1, 60000) == 1
+    await_event("it is measured", lambda: int(info(replica, "memory")["node_memory_used"]) > 60 << 20, every=0.1)
+    wire("FLUSHALL")
+    await_event("it is returned", lambda: int(info(replica, "memory")["node_memory_used"]) < 45 << 20, every=0.1)
+
+
 # ---- no prefix, or not certainly -------------------------------------------------------------------
 
 

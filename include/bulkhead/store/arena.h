@@ -85,6 +85,8 @@ bool arena_resize_inplace(struct shard *sh, void *block, size_t bytes);
  * kernel and keeps a reserve of pre-faulted free pages so that requests do not fault. One call
  * takes well under a millisecond. Returns true if there is more to do now. */
 bool arena_maintain(struct shard *sh);
+/* The same without filling the reserve. */
+bool arena_give_back(struct shard *sh);
 /* Returns one free chunk beyond the reserve to the kernel; false if there is none. Between
  * transactions. */
 bool arena_release_one(struct shard *sh);

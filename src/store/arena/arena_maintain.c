@@ -104,18 +104,21 @@ static void give_back(struct shard *sh, uint32_t keep)
 	}
 }
 
-bool arena_maintain(struct shard *sh)
+bool arena_give_back(struct shard *sh)
 {
-	struct arena_heap *h = heap_of(sh);
-	BH_ASSERT(!sh->tx.is_open);
-	if (arena_reserve_is_low(sh))
-		sh->rest.needs_little = false;
-	if (arena_reserve_is_short(sh))
-		return refill(sh);
+	const struct arena_heap *h = heap_of(sh);
 	if (h->hot.warm_chunks <= reserve_high(sh))
 		return false;
 	give_back(sh, reserve_high(sh));
 	return h->hot.warm_chunks > reserve_high(sh);
+}
+
+bool arena_maintain(struct shard *sh)
+{
+	BH_ASSERT(!sh->tx.is_open);
+	if (arena_reserve_is_low(sh))
+		sh->rest.needs_little = false;
+	return arena_reserve_is_short(sh) ? refill(sh) : arena_give_back(sh);
 }
 
 bool arena_release_one(struct shard *sh)

@@ -12,6 +12,7 @@
 #include "bulkhead/store/memory.h"
 #include "worker.h"
 
+enum { REPLICA_MARGIN_SHARE = 8 };
 enum { REFRESH_BYTES = 2048 };
 enum { SPARE_STEP_BYTES = 4096 }; /* so that the published word seldom changes */
 /* A refresh reads a cache line that each other shard keeps writing. This far from all limits, it is
@@ -112,6 +113,9 @@ void usage_refresh(struct worker *w)
 	u->node_bytes = u->data_bytes + data;
 	/* A staged copy replaces data, so no key is evicted and no write refused for it. */
 	uint64_t limit = u->maxmemory = w->settings.maxmemory;
+	/* The same keys can take a little more room on a replica than on its master. */
+	if (w->settings.replicaof[0] && limit < UINT64_MAX / 2)
+		limit = u->maxmemory += limit / REPLICA_MARGIN_SHARE;
 	if (limit != 0 && staged <= UINT64_MAX - limit)
 		limit = u->maxmemory += staged;
 	/* A limit is at least 1, because 0 means that there is none. */

@@ -181,7 +181,7 @@ static void count_one(struct exec *x)
 	struct entry *e = exec_lookup(x, &k);
 	if (!read_value(x, e, &bytes, &len))
 		return;
-	const bool may_cache = !shard_is_fenced(x->sh, k.partition);
+	const bool may_cache = !x->may.is_read_only && !shard_is_fenced(x->sh, k.partition);
 	if (bytes && hll_cached(bytes, &count)) {
 		if (may_cache)
 			(void)make_raw(x, &k, e);
