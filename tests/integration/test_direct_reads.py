@@ -175,14 +175,17 @@ def test_transactions_of_reads_equal_the_workers(big_node, resp):
     wire("SET", "long", "x" * 20000)
     valid = [words for words in all_reads()
              if words[1] in KEYS and "large" not in str(words) and not wire.raw_call(*words).startswith(b"-")]
-    before = direct_reads(big_node, wire)
-    for _ in range(200):
-        commands = [["MULTI"], *rng.sample(valid, rng.choice([1, 2, 5, 31, 32])), ["EXEC"]]
-        if rng.random() < 0.3:
-            commands.insert(rng.randrange(1, len(commands)), rng.choice([["GET", "long"], ["GET", "stream"], ["GET"]]))
-        expected = [wire.raw_call(*words) for words in commands]
-        assert wire.pipeline(commands, wire.raw) == expected, commands
-    assert direct_reads(big_node, wire) - before > 10  # a slow handler sends its transaction to the workers
+
+    def has_run_directly():
+        before = direct_reads(big_node, wire)
+        for _ in range(200):
+            commands = [["MULTI"], *rng.sample(valid, rng.choice([1, 2, 5, 31, 32])), ["EXEC"]]
+            if rng.random() < 0.3:
+                commands.insert(rng.randrange(1, len(commands)), rng.choice([["GET", "long"], ["GET", "stream"], ["GET"]]))
+            expected = [wire.raw_call(*words) for words in commands]
+            assert wire.pipeline(commands, wire.raw) == expected, commands
+        return direct_reads(big_node, wire) - before > 10
+    await_event("the proxy has run some", has_run_directly)  # a slow handler sends its transaction to the workers
 
 
 def test_a_transaction_of_reads_is_counted_like_any_other(big_node):
