@@ -598,6 +598,15 @@ def test_a_replica_counts_for_waitaof_and_min_replicas(start, kind):
     assert all(str(reply).startswith("NOREPLICAS") for reply in wire.pipeline(writes))
 
 
+def test_waitaof_makes_a_replica_sync(start):
+    node, replica = start("one_shard"), start("four_shards", appendonly="yes", appendfsync="no")
+    wire = node.wire()
+    call(replica, "REPLICAOF", "127.0.0.1", node.port)
+    assert wire("WAIT", 1, 0) == 1
+    for i in range(1, 6):
+        assert wire("INCR", "n") == i and wire("WAITAOF", 0, 1, 60000) == [0, 1]
+
+
 def test_waitaof_counts_only_what_is_on_disk(start):
     node = start("one_shard", repl_ping_replica_period=3600)
     wire, replica = node.wire(), RawReplica(node.connect())

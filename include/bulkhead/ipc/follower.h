@@ -33,7 +33,7 @@ static inline const char *follower_state_name(uint32_t state)
 
 /* WAITAOF would block the stream, so the follower polls on its connection to the proxy. REPLCONF
  * SYNCED NOW asks whether all its writes are durable, and REPLCONF SYNCED THEN repeats the last
- * such question. The reply is one of these. */
+ * such question. REPLCONF SYNCED SOON does too, and starts a sync. The reply is one of these. */
 enum follower_sync { FOLLOWER_UNSYNCED, FOLLOWER_SYNCED, FOLLOWER_NO_WAL, FOLLOWER_WAL_FAILS };
 
 /* On the same connection, it passes its place in the master's stream on to the next follower and to

@@ -321,6 +321,7 @@ const struct import_address *import_replica_address(struct import *im);
 struct import_wal {
 	uint64_t durable, marked; /* offsets; the second is awaited if it is higher */
 	uint64_t asked_ms;
+	uint64_t acked_writes, hurried_writes; /* import.writes at the last GETACK, and sync */
 	bool is_absent;
 };
 
@@ -329,5 +330,7 @@ struct import_wal {
 enum follower_sync import_replica_ask_wal(struct import *im, bool is_now);
 bool import_replica_watch_wal(struct import *im, struct import_wal *wal, uint64_t offset,
 			      bool is_urgent);
+/* After a GETACK outside a transaction. Has the WAL synced if a client seems to wait for that. */
+void import_replica_note_getack(struct import *im, struct import_wal *wal);
 
 #endif

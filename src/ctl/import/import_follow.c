@@ -780,6 +780,8 @@ static void run_stream(struct source *s)
 		if (len >= LARGE_BYTES)
 			release_large(s, len, node_bytes);
 		s->is_wanted |= c == IMPORT_COMMAND_ACK;
+		if (c == IMPORT_COMMAND_ACK && s->im->is_replica && !s->im->is_in_transaction)
+			import_replica_note_getack(s->im, &s->wal);
 		if (s->is_wal_due)
 			watch_wal(s);
 	}

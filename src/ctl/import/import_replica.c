@@ -118,6 +118,17 @@ enum follower_sync import_replica_ask_wal(struct import *im, bool is_now)
 						: FOLLOWER_WAL_FAILS;
 }
 
+/* A master asks again, without new writes, only as its ping or while a client waits. WAIT has had
+ * its answer by then, so that client is in WAITAOF. */
+void import_replica_note_getack(struct import *im, struct import_wal *wal)
+{
+	if (im->writes == wal->acked_writes && im->writes != wal->hurried_writes) {
+		wal->hurried_writes = im->writes;
+		(void)client_call(im->server, "REPLCONF SYNCED SOON");
+	}
+	wal->acked_writes = im->writes;
+}
+
 bool import_replica_watch_wal(struct import *im, struct import_wal *wal, uint64_t offset,
 			      bool is_urgent)
 {

@@ -24,6 +24,7 @@
 #include "persist/export.h"
 #include "proxy.h"
 #include "reply/reply.h"
+#include "routing/saving.h"
 #include "session/loader.h"
 
 #define ONLY_PSYNC "ERR a replica must use PSYNC; for only an RDB file, send REPLCONF rdb-only 1"
@@ -138,6 +139,8 @@ void proxy_replconf(struct client *c, uint32_t argc, const struct arg *argv)
 		return;
 	}
 	if (argc == 3 && c->user == &loader_user && arg_is(&argv[1], "synced")) {
+		if (arg_is(&argv[2], "soon"))
+			saving_sync_shards();
 		replicaof_answer_synced(c, arg_is(&argv[2], "now"));
 		return;
 	}

@@ -30,11 +30,16 @@ void saving_start_syncs(const struct saving *s)
 		due_ms = proxy.mono_ms + MESH_URGENT_ACKS_MS / 2;
 		peer_wait_ring_gossip();
 	}
-	if (!s->wants_local)
-		return;
+	if (s->wants_local)
+		saving_sync_shards();
+}
+
+void saving_sync_shards(void)
+{
 	proxy.page->sync_requests++;
 	for (unsigned i = 0; i < proxy.shard_count; i++) {
-		if (proxy.shards[i].page->log.stable < s->end[i])
+		const struct log_words *log = &proxy.shards[i].page->log;
+		if (log->stable < log->end)
 			proxy.bells_due |= 1ull << i;
 	}
 	shards_ring_bells();

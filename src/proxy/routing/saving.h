@@ -31,6 +31,8 @@ bool saving_is_over(const struct saving *s);
 void saving_write(const struct saving *s, struct client *c, struct buf *reply);
 /* Has the WALs that the client waits for synced at once, here and on the peers. */
 void saving_start_syncs(const struct saving *s);
+/* The same for all that this node's WALs hold now. */
+void saving_sync_shards(void);
 /* Returns true if more of some WAL has become durable since the last call. */
 bool saving_has_news(void);
 
