@@ -244,7 +244,7 @@ def mesh(make_mesh, tmp_path):
 
 
 @pytest.mark.real_time("programs")
-def test_rules_and_dashboard_use_existing_metrics(mesh, tmp_path):
+def test_rules_and_dashboard_use_existing_metrics(mesh, make_mesh, tmp_path):
     node, peer = mesh
     label = f'{{peer="127.0.0.1:{mesh.relays[node, peer].port}"}}'
     send_error_codes(node)
@@ -258,7 +258,8 @@ def test_rules_and_dashboard_use_existing_metrics(mesh, tmp_path):
     assert 86400 < parse(text)["tls_certificate_expiry_timestamp_seconds"] - node.redis.time()[0] <= 2 * 86400
     assert re.search(r"^127\.0\.0\.1:\d+ +(down|connecting) ", node.ctl("top", "--interval", "0.1"), re.M)
 
-    names = {"bulkhead_" + series.partition("{")[0] for series in parse(text)}
+    (primary,) = make_mesh([1], writers="primary")  # only such a cluster has the metrics of failovers
+    names = {"bulkhead_" + series.partition("{")[0] for series in parse(text) | parse(primary.ctl("metrics"))}
     for path in (ALERTS, DASHBOARD, harness.TOP / "docs/operate/MONITORING.md", harness.TOP / "docs/operate/RUNBOOK.md"):
         assert set(re.findall(r"\bbulkhead_\w*[a-z]\b", path.read_text())) <= names | {
             name.removesuffix("_bucket") for name in names}, path
