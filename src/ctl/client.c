@@ -80,27 +80,26 @@ static void describe(char *out, size_t size, const struct client_request *r)
 			 (unsigned long long)r->position, r->db);
 }
 
-/* Errors that every further request would get too. */
-static bool is_final(const char *error, size_t n)
-{
-	static const char *const codes[] = { "OOM ",
-					     "LOADING ",
-					     "MISCONF ",
-					     "NOAUTH ",
-					     "NOPERM ",
-					     "READONLY ",
-					     "EXECABORT Transaction discarded because of: OOM " };
-
-	for (size_t i = 0; i < sizeof(codes) / sizeof(codes[0]); i++) {
-		if (n > strlen(codes[i]) && memcmp(error, codes[i], strlen(codes[i])) == 0)
-			return true;
-	}
-	return false;
-}
-
 static bool begins_with(const char *p, size_t n, const char *prefix)
 {
 	return n >= strlen(prefix) && memcmp(p, prefix, strlen(prefix)) == 0;
+}
+
+/* Errors that are about the server's state and not about the request. Going on after one would
+ * leave out data that the server could take at another time. */
+static bool is_final(const char *error, size_t n)
+{
+	static const char discarded[] = "EXECABORT Transaction discarded because of: ";
+	static const char *const codes[] = { "BUSY ",     "LOADING ",  "MISCONF ",
+					     "NOAUTH ",   "NOPERM ",   "OOM ",
+					     "READONLY ", "TRYAGAIN ", "WORKERLOST " };
+	const size_t at = begins_with(error, n, discarded) ? strlen(discarded) : 0;
+
+	for (size_t i = 0; i < sizeof(codes) / sizeof(codes[0]); i++) {
+		if (begins_with(error + at, n - at, codes[i]))
+			return true;
+	}
+	return false;
 }
 
 /* Returns true if the reply says that the server does not work as the primary now. */

@@ -650,6 +650,11 @@ static bool refuses_as_stale(const struct client *c, const struct command *cmd)
 static enum dispatch_result check_node(struct client *c, struct call *call)
 {
 	const struct command *cmd = call->cmd;
+	/* A master's write cannot be refused with BUSY: the replica would lack it for good. */
+	if (__builtin_expect(c->user == &loader_user, 0) && scripts_busy(route_all_shards())) {
+		c->waits_for = 0; /* any shard's list is tried by the cron */
+		return DISPATCH_PARK;
+	}
 	call->admission =
 		admit_is_open() ? ADMIT_RUN : dispatch_admit(c, cmd, call->argc, call->argv);
 	if (call->admission == ADMIT_READ_ONLY)

@@ -318,6 +318,31 @@ def test_it_holds_what_the_master_holds_or_says_so(start, master):
     assert int(link(replica)["slave_priority"]) == 100
 
 
+@pytest.mark.parametrize("threshold_ms", [1, 500])
+def test_the_masters_writes_wait_for_a_slow_script(start, master, threshold_ms):
+    """The first writes arrive after the shards have become busy, or are in their rings by then."""
+    replica, source = start("four_shards", busy_reply_threshold=threshold_ms), master.wire()
+    follow(replica, master)
+    owner, reader = replica.wire(), replica.wire()
+    names = [f"key{i}" for i in range(16)]
+
+    def write():
+        source.pipeline([*(["INCR", name] for name in names), ["MSET", *(x for name in names for x in (name + "m", 1))],
+                         ["MULTI"], *(["INCR", name] for name in names), ["EXEC"]])
+        return int(source("GET", names[0]))
+
+    owner.send("EVAL_RO", "while true do end", len(names), *names)
+    write()
+    await_event("clients get BUSY", lambda: str(reader.any("GET", names[0])).startswith("BUSY"))
+    total = write()
+    assert source("WAIT", 1, 1500) == 0
+    assert reader("SCRIPT", "KILL") == "OK"
+    assert source("WAIT", 1, 60000) == 1
+    assert reader("MGET", *names) == [b"%d" % total] * len(names) and reader("DBSIZE") == source("DBSIZE")
+    assert int(link(replica)["slave_priority"]) == 100
+    assert master.client().info("stats")["sync_full"] == 1
+
+
 def test_a_member_of_a_cluster_refuses(start, master, tmp_path):
     member = {"node_id": 1, "cluster_secret": "a secret of the tests", "peer_port": harness.free_port()}
     wire = start("one_shard", appendonly="yes", **member).wire()

@@ -210,12 +210,12 @@ static bool try(struct again *a)
 	}
 	if (replicaof_refuses_writes() && !a->is_of_loader)
 		a->head.flags |= REQUEST_READ_ONLY; /* the worker refuses a script's writes */
-	/* Only a blocked command waits for a slow script. */
+	/* Only a blocked command and a master's command wait for a slow script. */
 	scripts_look();
 	const char *busy = scripts_busy(a->head.shards);
-	if (busy && !p->blocked)
+	if (busy && !p->blocked && !a->is_of_loader)
 		return refuse(p, busy);
-	if (busy && proxy.mono_ms < a->until_ms) {
+	if (busy && (proxy.mono_ms < a->until_ms || a->is_of_loader)) {
 		list_append(&waiting, &a->link);
 		return false;
 	}

@@ -19,6 +19,7 @@
 #include "proxy.h"
 #include "reply/pending.h"
 #include "routing/scripts.h"
+#include "session/loader.h"
 
 /* How long a write that cannot be withdrawn waits for the script after the threshold. */
 enum { PATIENCE_MS = 1000 };
@@ -76,8 +77,13 @@ static bool is_the_script(const struct stall *s, const struct request_head *head
 	       __atomic_load_n(&link->generation, __ATOMIC_RELAXED) == proxy.link_generation;
 }
 
-/* As in Redis, the commands behind a client's own script wait for it. They are behind it in the
- * ring too, so the owner is known in time. */
+/* As in Redis, a master's commands wait for the script, and so do those behind a client's own. */
+static bool outwaits(const struct pending *p, const struct stall *s)
+{
+	return p->client == s->owner || (p->client && p->client->user == &loader_user);
+}
+
+/* The owner's commands are behind its script in the ring too, so the owner is known in time. */
 static bool choose(const struct request_head *head, uint64_t position, void *arg)
 {
 	struct stall *s = arg;
@@ -87,7 +93,7 @@ static bool choose(const struct request_head *head, uint64_t position, void *arg
 		return false;
 	if (is_the_script(s, head, position))
 		s->owner = p->client;
-	if (position < s->applied || !pending_may_fail(p) || p->client == s->owner ||
+	if (position < s->applied || !pending_may_fail(p) || outwaits(p, s) ||
 	    (head->kind == REQUEST_MULTI && !(head->flags & REQUEST_FENCED)))
 		return false;
 	buf_append(&s->tokens, &head->token, sizeof(head->token));
@@ -102,7 +108,7 @@ static void give_up(struct pending *p, void *arg)
 	const bool is_harmless = (command_table[p->command].flags & CMD_READONLY) ||
 				 p->command == COMMAND_shard_watch;
 
-	if (p->client == s->owner || p->is_waiting)
+	if (outwaits(p, s) || p->is_waiting)
 		return;
 	if (is_harmless)
 		pending_give_up(p, s->error, s->error);
