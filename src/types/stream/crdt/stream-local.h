@@ -148,7 +148,6 @@ struct group_records {
 void stream_records_open(struct group_records *ret, struct replicated_stream *s, struct slice group,
 			 struct slice generations);
 void stream_records_drop(const struct group_records *g);
-uint64_t stream_records_pending_dot(const struct group_records *g, struct stream_id id);
 /* A client has changed or removed the consumer, or the pending entry. */
 void stream_records_write_consumer(const struct group_records *g, struct slice name);
 void stream_records_write_pending(const struct group_records *g, struct stream_id id);

@@ -162,12 +162,6 @@ static struct wire list_names(const struct group_records *g, enum record_table t
 	return wire_of(slice_of_buf(names));
 }
 
-uint64_t stream_records_pending_dot(const struct group_records *g, struct stream_id id)
-{
-	struct wire in = wire_of(load(g, RECORD_PENDING, name_of_id(&id)));
-	return next_version(&in).dot;
-}
-
 void stream_records_drop(const struct group_records *g)
 {
 	for (unsigned table = 0; table < RECORD_TABLES; table++)
