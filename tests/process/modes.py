@@ -3,9 +3,18 @@ import contextlib
 
 import redis
 from harness import await_event
+from support.strong import serving_primary
 
 MODES = {"any": {}, "causal": {"consistency": "causal"}, "primary": {"writers": "primary"}, "strong": {"consistency": "strong"},
          "factor": {"replication_factor": 2, "writers": "any"}, "factor-primary": {"replication_factor": 2, "writers": "primary"}}
+SETTINGS = {**MODES, "slots": {"writers": "primary", "cluster_enabled": "yes"}}
+COLUMNS = ["primary", "strong", "any"]  # the clusters in the table of docs/use/GUARANTEES.md
+
+
+def writer_of(mesh):
+    """A node that takes writes to all keys, in a mode without a replication factor."""
+    settings = mesh[0].settings
+    return serving_primary(mesh) if settings.get("writers") == "primary" or settings.get("consistency") == "strong" else mesh[0]
 
 
 def start_together(nodes):

@@ -4,9 +4,11 @@ disk_trace.c tells what the server's processes have written, synced and named. W
 there is some: of each write nothing, all, or its first part; of a directory's changes the first ones.
 """
 import itertools
+import os
+import signal
 import struct
 
-from harness import TOOLS
+from harness import TOOLS, await_event, children_of, process_state
 
 MARK = b"\x93disk\xf1\x0e\x7f"
 HEAD = struct.Struct("<IIQQ")
@@ -121,3 +123,25 @@ class Disk:
                 new = (shard / name).stat().st_ino
                 self.names[inode][name] = new
                 self.contents[new] = bytearray(contents.get(old, b""))
+
+
+def start_with_disks(mesh, rng, keeps):
+    """Starts the nodes. Returns the disk of each."""
+    disks = {node: Disk(node.directory, rng, keeps) for node in mesh}
+    for node, disk in disks.items():
+        node.environment = disk.environment
+    mesh.start()
+    return disks
+
+
+def fail_all(disks):
+    """All processes stand still before the first one dies, so no node reacts to the end of another."""
+    supervisors = [node.process.pid for node in disks]
+    for pid in supervisors:
+        os.kill(pid, signal.SIGSTOP)
+    await_event("the supervisors stand still", lambda: all(process_state(pid) == "T" for pid in supervisors))
+    for pid in itertools.chain(*map(children_of, supervisors)):
+        os.kill(pid, signal.SIGSTOP)
+    for node, disk in disks.items():
+        node.crash()
+        disk.fail()

@@ -5,6 +5,7 @@ import hashlib
 import pytest
 
 from harness import await_event, receive, resp
+from modes import COLUMNS, MODES, writer_of
 from support.processes import stopped
 from support.wires import call, connect_one, pipeline
 from wire import Connection
@@ -57,8 +58,7 @@ CASES = [
 ]
 
 
-@pytest.mark.parametrize("is_one_turn", [False, True])
-def test_a_command_sees_the_earlier_one_of_another_connection(node, is_one_turn):
+def check_cases(node, is_one_turn):
     admin, replies = connect_one(node), []
     for earlier, later, _ in CASES:
         first, second = send_in_order(node, earlier, [later], is_one_turn=is_one_turn)
@@ -67,6 +67,16 @@ def test_a_command_sees_the_earlier_one_of_another_connection(node, is_one_turn)
             first.read()
         call(admin, "FLUSHALL")
     assert replies == CASES
+
+
+@pytest.mark.parametrize("is_one_turn", [False, True])
+def test_a_command_sees_the_earlier_one_of_another_connection(node, is_one_turn):
+    check_cases(node, is_one_turn)
+
+
+@pytest.mark.parametrize("mode", COLUMNS)
+def test_a_command_sees_the_earlier_one_on_a_member(make_mesh, mode):
+    check_cases(writer_of(make_mesh((2, 2, 2), **MODES[mode])), is_one_turn=False)
 
 
 def test_a_message_reaches_all_who_subscribed_before_it(node):

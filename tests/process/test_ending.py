@@ -10,6 +10,7 @@ import redis
 
 import harness
 from harness import await_event, receive, receive_line, resp
+from modes import COLUMNS, MODES, writer_of
 from monitoring import program
 from support.blocking import POPS, STALLED, STREAM, await_clients, has_job
 from support.discovery import await_primary, connect as connect_to, start
@@ -252,6 +253,13 @@ def test_a_pop_takes_no_job_that_came_after_its_client_left(make_cluster, leave,
     """The proxy may hold or retry a pop on several shards, for example until a new worker has attached its rings."""
     node = make_cluster()
     check_job_stays(node, stopped_worker(node), [("BRPOP", *keys, 0)], leave)
+
+
+@pytest.mark.parametrize("mode", COLUMNS)
+def test_a_pop_on_a_member_takes_no_job_that_came_after_its_client_left(make_mesh, mode):
+    node = writer_of(make_mesh((2, 2, 2), **MODES[mode]))
+    for keys in [STALLED], [STALLED, "a"]:
+        check_job_stays(node, stopped_worker(node), [("BRPOP", *keys, 0)])
 
 
 @pytest.mark.real_time("network")

@@ -4,8 +4,10 @@ import time
 
 import pytest
 import redis
+from cluster import await_equal
 from harness import await_event, long_or_short, seeded
-from power import MARK, Disk
+from modes import MODES as CLUSTER_MODES, writer_of
+from power import MARK, Disk, fail_all, start_with_disks
 from support.processes import kill_everything
 from support.wal import MODES, Counter, logged
 
@@ -43,6 +45,31 @@ def test_power_fails(make_cluster, tmp_path, mode):
     cluster = make_cluster(shards=2, environment=disk.environment, checkpoint_rate="1mb", **logged(mode))
     for _ in range(long_or_short(100, 4)):
         assert not count_until_power_fails(cluster, disk, mode, rng)
+
+
+@pytest.mark.parametrize("mode", ["primary", "any"])
+def test_power_fails_on_all_nodes(make_mesh, mode):
+    """The links are cut first, so the last writes are on one disk only. The primary returns before its replicas can replace it."""
+    mesh = make_mesh((2, 2, 2), start=False, relayed=True, **CLUSTER_MODES[mode], **logged("always"))
+    disks = start_with_disks(mesh, seeded(), keeps=0)
+    writers = mesh if mode == "any" else [writer_of(mesh)]
+    pairs = zip(mesh[0].keys_on(0, 3), mesh[0].keys_on(1, 3))
+    counters = [Counter(node, f"n{node.node_id}", pair) for node, pair in zip(writers, pairs)]
+    await_event("all count", lambda: all(c.answered > 10 for c in counters))
+    mesh.partition()
+    goals = {c: c.answered + 3 for c in counters}
+    await_event("all count on", lambda: all(c.answered >= goal for c, goal in goals.items()))
+    fail_all(disks)
+    for c in counters:
+        c.join()
+    mesh.heal()
+    for node in sorted(mesh, key=lambda node: node not in writers):
+        node.start(serves_alone=False)
+    writer_of(mesh)
+    data = {key.decode(): int(item.value) for (_, key), item in await_equal(mesh).items()}
+    for c in counters:
+        assert data[c.name_of_key] - c.answered in (0, 1)
+        assert data[c.copies[0]] == data[c.copies[1]] >= c.answered - 1
 
 
 def test_the_simulated_disk_keeps_a_file_whose_creation_was_not_recorded(make_cluster, tmp_path):

@@ -10,8 +10,11 @@ import time
 import pytest
 import redis
 from harness import TOP, await_event, long_or_short, resp, seeded
-from power import Disk
+from modes import COLUMNS, MODES, SETTINGS, writer_of
+from power import Disk, fail_all, start_with_disks
 from support.archives import archived, await_archived, now_ms, restore
+from support.cluster_archives import await_archives, make_archived, take_time
+from support.failover import await_spread, owner_of
 from support.processes import kill_everything, stopped
 from support.programs import run
 from support.wal import logged, newest_with_frames
@@ -20,17 +23,22 @@ SHARDS = 4
 STYLES = ["one connection", "two connections", "pipeline", "pipeline of transactions"]
 
 
-class Steps(threading.Thread):
-    """Sets step:0, step:1 … until it is stopped or its connection breaks."""
+def tagged(name, i, tags):
+    return f"{tags[i % len(tags)]}{name}:{i}"
 
-    def __init__(self, node, style, first=0):
+
+class Steps(threading.Thread):
+    """Sets step:0, step:1 … until it is stopped or its connection breaks. The keys begin with each of the hash tags in turn."""
+
+    def __init__(self, node, style, first=0, tags=("",)):
         super().__init__()
+        self.tags = tags
         self.clients = itertools.cycle([node.client() for _ in range(2 if style == "two connections" else 1)])
         self.style, self.answered, self.is_stopped = style, first, False
         self.start()
 
     def command(self, i):
-        key = f"step:{i}"
+        key = tagged("step", i, self.tags)
         forms = [("SET", key, 1), ("MSET", key, 1, f"other:{i}", 1), ("SET", key, 1), ("MSETNX", key, 1, f"other:{i}", 1),
                  ("EVAL", "return redis.call('set', KEYS[1], 1)", 1, key)]
         return forms[i % len(forms) if "transactions" in self.style else 0]
@@ -41,7 +49,7 @@ class Steps(threading.Thread):
             while not self.is_stopped:
                 pipe = next(self.clients).pipeline(transaction=False)
                 for i in range(self.answered, self.answered + length):
-                    pipe.execute_command(*self.command(i)).get(f"read:{i}")
+                    pipe.execute_command(*self.command(i)).get(tagged("read", i, self.tags))
                 pipe.execute()
                 self.answered += length
                 time.sleep(0.002 * length + 0.008)
@@ -55,9 +63,9 @@ class Steps(threading.Thread):
         self.join()
 
 
-def count_steps(node, sent):
+def count_steps(node, sent, tags=("",)):
     """Returns the length of the prefix that the node has."""
-    kept = [value is not None for value in node.client().mget(f"step:{i}" for i in range(sent + 12))]
+    kept = [value is not None for value in node.client().mget(tagged("step", i, tags) for i in range(sent + 12))]
     assert kept == sorted(kept, reverse=True), f"step {kept.index(False)} is missing, but a later one is there"
     return kept.count(True)
 
@@ -120,6 +128,58 @@ def test_an_archive_restores_a_prefix(make_cluster, archive, place, tmp_path, st
     shutil.copytree(place, tmp_path / "earlier")
     (tmp_path / "earlier/manifest").write_bytes(manifest)
     assert count_steps(archive.start_from(tmp_path / "earlier", shards=SHARDS), steps.answered) >= answered
+
+
+def ordered_nodes(mesh, mode, writer):
+    """With `writers = any`, the shards of a peer apply writes independently, except in causal mode."""
+    return [writer] if mode == "any" else mesh
+
+
+def writer_and_tags(mesh):
+    """A node that takes writes. In cluster mode, also hash tags of which it is the primary."""
+    if "cluster_enabled" not in mesh[0].settings:
+        return writer_of(mesh), ("",)
+    await_spread(mesh)
+    return mesh[0], [tag for tag in (f"{{{i}}}" for i in range(40)) if owner_of(mesh, tag) is mesh[0]]
+
+
+@pytest.mark.parametrize("mode", [*COLUMNS, "causal", "slots"])
+def test_a_power_failure_leaves_each_member_a_prefix(make_mesh, make_cluster, request, tmp_path, mode):
+    """An export shows what a member's files have, before its peers can add to that. One peer has a shard that stands still."""
+    rng = seeded()
+    mesh = make_mesh((SHARDS, 3, 2), start=False, **SETTINGS[mode])
+    disks = start_with_disks(mesh, rng, keeps=0.9)
+    writer, tags = writer_and_tags(mesh)
+    steps = Steps(writer, "pipeline", tags=tags)
+    steps.await_more(10)
+    confirmed = steps.answered
+    assert writer.client().execute_command("WAITAOF", 1, 2, 0) == [1, 2]
+    with stopped(next(node for node in mesh if node is not writer), "worker", 1):
+        steps.await_more(rng.randrange(100, 200))
+        fail_all(disks)
+    steps.join()
+    for node in ordered_nodes(mesh, mode, writer):
+        copy = tmp_path / f"node{len(request.node.clusters)}"
+        copy.mkdir()
+        run("bulkheadctl", "--dir", node.directory, "export", copy / "dump.rdb")
+        assert count_steps(make_cluster(), steps.answered, tags) >= confirmed
+
+
+@pytest.mark.parametrize("mode", COLUMNS)
+def test_each_members_archive_restores_a_prefix(make_mesh, archive, mode):
+    mesh = make_archived(make_mesh, (SHARDS, 3, 2), **MODES[mode]).start()
+    writer = writer_of(mesh)
+    steps = Steps(writer, "pipeline")
+    steps.await_more(10)
+    confirmed = steps.answered
+    assert writer.client().wait(2, 0) == 2
+    moment = take_time(mesh)
+    steps.await_more(24)  # a whole pipeline is sent after that time
+    steps.stop()
+    await_archives(mesh, moment)
+    for node in ordered_nodes(mesh, mode, writer):
+        copy = archive.start_from(node.settings["archive"], "--to-time", str(moment))
+        assert confirmed <= count_steps(copy, steps.answered) < steps.answered
 
 
 def survives_behind_a_missing_part(node, operation):

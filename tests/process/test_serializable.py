@@ -10,8 +10,10 @@ import time
 import pytest
 
 import histories
+from cluster import await_equal
 from harness import await_event, long_or_short, seeded
 from histories import Transaction
+from modes import COLUMNS, MODES, writer_of
 from support.processes import stopped
 from support.transactions import COMMANDS, Workload
 from support.wires import call, connect
@@ -39,6 +41,22 @@ def test_with_kills_of_workers(make_cluster):
     cluster = make_cluster(shards=SHARDS, proxies=2)
     run_with_kills(cluster, Workload(cluster, rng), rng, ["worker"])
     assert all(cluster.shard_info(s)["starts_cold"] == 0 for s in range(SHARDS))
+
+
+@pytest.mark.parametrize("mode", COLUMNS)
+def test_a_member_with_kills_of_workers(make_mesh, mode):
+    """All clients use one node. In the end its peers have the same data."""
+    mesh = make_mesh((2, 2, 2), proxies=2, **MODES[mode])
+    node = writer_of(mesh)
+    workload = Workload(node, seeded())
+    for shard in range(node.shards):
+        workload.await_progress()
+        slot, _ = node.kill("worker", shard)
+        node.await_successor(slot)
+    workload.await_progress()
+    violations = workload.stop()
+    assert not violations, "\n".join(violations[:5])
+    assert await_equal(mesh, is_stale=mode == "strong")
 
 
 @pytest.mark.real_time("races")

@@ -12,8 +12,10 @@ import pytest
 from harness import Cluster, await_event, children_of, free_port, process_state, receive, receive_line, seeded
 from installation import install, replace, restore
 from manager import Manager
+from modes import COLUMNS, MODES, await_copies, await_settled, read, write
 from power import SYNC_BEGINS, WRITE, Disk
 from support.programs import NEXT_ABI, refusal
+from support.state_sync import states_received
 
 
 @pytest.fixture
@@ -189,6 +191,26 @@ def test_upgrade_of_a_cluster_member(make_mesh):
     assert len(mesh.await_converged()) == 1
     b.redis.publish("c", "from b")
     assert receive(subscriber, lambda data: data.endswith(b"from b\r\n")).startswith(b"*3")
+
+
+@pytest.mark.parametrize("mode", COLUMNS)
+def test_upgrade_keeps_the_data_of_every_member_in_memory(make_mesh, mode):
+    """The data could also return from the WAL or from a peer, so the counters must show that it has not."""
+    def sources(node):
+        shards = [node.shard_info(shard) for shard in range(node.shards)]
+        return [(shard["starts_warm"], shard["starts_cold"], shard["keys"]) for shard in shards]
+
+    mesh = make_mesh((2, 1, 1), **MODES[mode])
+    data = {f"k{i}": str(i) for i in range(20)}
+    write(mesh, data)
+    await_copies(mesh, len(data))
+    for node in mesh:
+        before = sources(node)
+        assert "data kept in memory" in node.ctl("upgrade")
+        await_settled(mesh)
+        assert sources(node) == [(warm + 1, cold, keys) for warm, cold, keys in before]
+        assert states_received(node) == 0
+    assert read(mesh, data) == data
 
 
 def test_upgrade_with_relative_paths_and_auxiliary_programs(tmp_path, monkeypatch):
