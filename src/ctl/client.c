@@ -85,35 +85,34 @@ static bool begins_with(const char *p, size_t n, const char *prefix)
 	return n >= strlen(prefix) && memcmp(p, prefix, strlen(prefix)) == 0;
 }
 
+/* `codes` ends with NULL. */
+static bool has_code(const char *error, size_t n, const char *const *codes)
+{
+	while (*codes && !begins_with(error, n, *codes))
+		codes++;
+	return *codes != NULL;
+}
+
+/* The errors of a server that does not work as the primary now. */
+static const char *const outages[] = { "CLUSTERDOWN ", "LOADING ",    "MASTERDOWN ",
+				       "NOQUORUM ",    "NOREPLICAS ", "READONLY ",
+				       "TRYAGAIN ",    "UNCERTAIN ",  NULL };
+
 /* Errors that are about the server's state and not about the request. Going on after one would
  * leave out data that the server could take at another time. */
 static bool is_final(const char *error, size_t n)
 {
 	static const char discarded[] = "EXECABORT Transaction discarded because of: ";
-	static const char *const codes[] = { "BUSY ",     "LOADING ",  "MISCONF ",
-					     "NOAUTH ",   "NOPERM ",   "OOM ",
-					     "READONLY ", "TRYAGAIN ", "WORKERLOST " };
+	static const char *const codes[] = { "BUSY ", "MISCONF ",    "NOAUTH ", "NOPERM ",
+					     "OOM ",  "WORKERLOST ", NULL };
 	const size_t at = begins_with(error, n, discarded) ? strlen(discarded) : 0;
 
-	for (size_t i = 0; i < sizeof(codes) / sizeof(codes[0]); i++) {
-		if (begins_with(error + at, n - at, codes[i]))
-			return true;
-	}
-	return false;
+	return has_code(error + at, n - at, codes) || has_code(error + at, n - at, outages);
 }
 
-/* Returns true if the reply says that the server does not work as the primary now. */
 static bool is_outage(const char *p, size_t n)
 {
-	static const char *const codes[] = { "-CLUSTERDOWN ", "-LOADING ",  "-MASTERDOWN ",
-					     "-MOVED ",       "-NOQUORUM ", "-NOREPLICAS ",
-					     "-READONLY ",    "-TRYAGAIN ", "-UNCERTAIN " };
-
-	for (size_t i = 0; p[0] == '-' && i < sizeof(codes) / sizeof(codes[0]); i++) {
-		if (begins_with(p, n, codes[i]))
-			return true;
-	}
-	return false;
+	return begins_with(p, n, "-MOVED ") || (p[0] == '-' && has_code(p + 1, n - 1, outages));
 }
 
 /* In a transaction, only the error names the command. */

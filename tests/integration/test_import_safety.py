@@ -31,6 +31,22 @@ def test_invalid_file_changes_nothing(node, tmp_path, name):
         assert ctl(node, "--flush", "-", stdin=None, input=BAD[name])[0] == 65
 
 
+@pytest.mark.parametrize("error", ["BUSY", "NOREPLICAS"])
+@pytest.mark.parametrize("options", [[], ["--replace"]], ids=["add", "replace"])
+def test_it_stops_at_an_error_about_the_servers_state(start, tmp_path, error, options):
+    node = start("one_shard", busy_reply_threshold=1)
+    owner, wire = node.wire(), node.wire()
+    if error == "BUSY":
+        owner.send("EVAL", "while true do end", 0)
+    else:
+        wire("CONFIG", "SET", "min-replicas-to-write", 1)
+    await_event("writes are refused", lambda: str(wire.any("DEL", "a")).startswith(error))
+    (tmp_path / "f").write_bytes(GOOD)
+    code, _, err = ctl(node, *options, tmp_path / "f")
+    wire.any("SCRIPT", "KILL")
+    assert code == 69 and f"the server rejects further data: {error}" in err, err
+
+
 def test_replace_validates_first(node, tmp_path):
     (tmp_path / "f").write_bytes(BAD["a wrong checksum"])
     with unchanged(node):

@@ -16,11 +16,11 @@ LARGE = [b"%04d" % i * 256 for i in range(2000)]  # needs several commands with 
 SMALL_REQUESTS = {"proto_max_bulk_len": "1mb"}
 
 
-def restore_keys(node, time_ms, *words, code=0):
+def restore_keys(node, time_ms, *words, code=0, **environment):
     scratch = node.directory.with_suffix(".tmp")
     scratch.mkdir(exist_ok=True)
     said = run("bulkheadctl", "--dir", node.directory, "restore-keys", "--from", node.settings["archive"], "--to-time", time_ms, *words,
-               code=code, TMPDIR=str(scratch))
+               code=code, TMPDIR=str(scratch), **environment)
     assert not list(scratch.iterdir())
     return said
 
@@ -62,6 +62,21 @@ def test_only_the_selected_keys_come_back(make_cluster, place):
     assert (client.get("invoice:7"), client.llen("invoice:large"), client.dbsize()) == ("7", len(LARGE), 103)
     assert "no key matches" in restore_keys(node, time_ms, "--match", "invoices:*", code=1)
     assert "does not reach" in restore_keys(node, now_ms() + 3600000, "--match", "*", code=65)
+
+
+def test_the_rights_that_the_manual_names_are_enough(make_cluster, place):
+    node = make_cluster(shards=1, **archived(place))
+    client = node.client()
+    client.execute_command("ACL", "SETUSER", "restorer", "on", "nopass", "~*", "+@all", "-@admin")
+    client.set("k", "old")
+    time_ms = take_time([node])
+    client.delete("k")
+    await_archived(node)
+    words = ["--match", "*", "--user", "restorer"]
+    assert "config|get" in restore_keys(node, time_ms, *words, code=77, BULKHEAD_PASSWORD="any")
+    client.execute_command("ACL", "SETUSER", "restorer", "+config|get")
+    restore_keys(node, time_ms, *words, BULKHEAD_PASSWORD="any")
+    assert client.get("k") == "old"
 
 
 def test_an_expired_key_replaces_nothing(make_cluster, tmp_path):
