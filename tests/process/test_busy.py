@@ -44,12 +44,15 @@ def start(make_cluster, **settings):
 
 
 def begin_script(node, *command):
-    """Returns its connection once the script has computed for longer than SCRIPT_LONG_MS."""
+    """Returns its connection once proxies hold back split writes because of the script.
+
+    That takes up to twice SCRIPT_LONG_MS, because a pipelined script that runs long is started again outside its group.
+    """
     workers = [node.pid("worker", shard) for shard in range(node.shards)]
     before = [harness.cpu_seconds(pid) for pid in workers]
     s = node.connect()
     s.sendall(resp(*command) + resp("INCR", "{b}own"))
-    await_event("it runs", lambda: any(harness.cpu_seconds(pid) > spent + 0.1 for pid, spent in zip(workers, before)))
+    await_event("it runs", lambda: any(harness.cpu_seconds(pid) > spent + 0.3 for pid, spent in zip(workers, before)))
     return s
 
 
