@@ -333,7 +333,8 @@ def test_the_masters_writes_wait_for_a_slow_script(start, master, threshold_ms):
 
     owner.send("EVAL_RO", "while true do end", len(names), *names)
     write()
-    await_event("clients get BUSY", lambda: str(reader.any("GET", names[0])).startswith("BUSY"))
+    # A GET would not do, because a proxy can answer it without the shard.
+    await_event("clients get BUSY", lambda: str(reader.any("EVAL_RO", "return 1", 1, names[0])).startswith("BUSY"))
     total = write()
     assert source("WAIT", 1, 1500) == 0
     assert reader("SCRIPT", "KILL") == "OK"
