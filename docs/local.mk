@@ -79,7 +79,6 @@ EXTRA_DIST += \
 	docs/adr/0032-tls-keys-travel-in-a-validated-bundle.md \
 	docs/adr/0033-replication-by-dots-in-hidden-databases.md \
 	docs/adr/0034-connection-order-across-shards.md \
-	docs/adr/0035-shards-share-maxmemory.md \
 	docs/adr/0036-defragmentation-by-keyspace-walk.md \
 	docs/adr/0039-proxy-layers.md \
 	docs/adr/0040-an-absent-shard-holds-up-nothing-else.md \
@@ -164,7 +163,6 @@ EXTRA_DIST += \
 	docs/adr/0206-packages-are-built-with-a-profile.md \
 	docs/adr/0166-leading-commands-of-a-transaction-run-first.md \
 	docs/adr/0171-every-replica-is-a-prefix.md \
-	docs/adr/0188-a-large-removal-is-a-range.md \
 	docs/adr/README.md \
 	docs/internals/CODE.md \
 	docs/internals/CONSENSUS.md \
