@@ -56,8 +56,6 @@ EXTRA_DIST += \
 	docs/adr/0006-supervisor-is-replaceable.md \
 	docs/adr/0007-node-memory-from-our-own-books.md \
 	docs/adr/0008-huge-pages-are-asked-for-by-name.md \
-	docs/adr/0009-requests-in-batches.md \
-	docs/adr/0010-long-replies-on-loan.md \
 	docs/adr/0011-packs-tables-trees.md \
 	docs/adr/0012-commands-are-shipped.md \
 	docs/adr/0013-a-transaction-is-one-request.md \
@@ -111,7 +109,6 @@ EXTRA_DIST += \
 	docs/adr/0089-more-databases-on-standalone-nodes.md \
 	docs/adr/0092-spans-pass-through-a-lossy-ring.md \
 	docs/adr/0097-raft-over-cuts.md \
-	docs/adr/0107-workers-suspend-sched-batch.md \
 	docs/adr/0108-one-way-to-end-a-connection.md \
 	docs/adr/0114-leases-overtake-data.md \
 	docs/adr/0117-a-placement-rule-belongs-to-the-dataset.md \
@@ -136,7 +133,6 @@ EXTRA_DIST += \
 	docs/adr/0142-the-shipped-programs-run-under-a-seeded-scheduler.md \
 	docs/adr/0143-state-sync-merges-a-diff.md \
 	docs/adr/0145-a-large-write-travels-in-pieces-or-by-reference.md \
-	docs/adr/0150-commands-follow-their-proxys-earlier-ones.md \
 	docs/adr/0151-one-table-of-holds.md \
 	docs/adr/0154-the-supervisor-writes-the-audit-log.md \
 	docs/adr/0248-a-diverged-node-takes-the-primarys-copy.md \
@@ -161,7 +157,6 @@ EXTRA_DIST += \
 	docs/adr/0263-a-promoted-node-closes-misinformed-connections.md \
 	docs/adr/0265-a-feed-continues-its-former-masters-stream.md \
 	docs/adr/0206-packages-are-built-with-a-profile.md \
-	docs/adr/0166-leading-commands-of-a-transaction-run-first.md \
 	docs/adr/0171-every-replica-is-a-prefix.md \
 	docs/adr/README.md \
 	docs/internals/CODE.md \
