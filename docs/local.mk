@@ -67,7 +67,6 @@ EXTRA_DIST += \
 	docs/adr/0019-checkpoints-follow.md \
 	docs/adr/0020-users-travel-like-settings.md \
 	docs/adr/0022-an-export-is-a-cold-start.md \
-	docs/adr/0023-shards-are-divided-at-a-start.md \
 	docs/adr/0024-an-archive-is-the-log-somewhere-else.md \
 	docs/adr/0025-migrate-compares-before-it-removes.md \
 	docs/adr/0026-a-log-begins-behind-checkpoints.md \
@@ -145,17 +144,13 @@ EXTRA_DIST += \
 	docs/adr/0216-data-that-nobody-waited-for.md \
 	docs/adr/0230-without-a-wal-the-node-fails-as-a-whole.md \
 	docs/adr/0240-every-copy-is-a-cut.md \
-	docs/adr/0241-replies-wait-for-lagging-parts.md \
-	docs/adr/0245-unwritten-frames-are-mirrored.md \
 	docs/adr/0253-wait-confirms-a-position-in-one-history.md \
 	docs/adr/0260-a-partition-with-one-writer-is-plain.md \
 	docs/adr/0261-commands-are-handled-in-batches.md \
 	docs/adr/0262-idle-values-are-compressed-in-place.md \
 	docs/adr/0266-waits-are-sampled-and-prefixes-are-found-by-a-client.md \
-	docs/adr/0264-selected-keys-are-restored-by-an-import.md \
 	docs/adr/0267-clients-see-redis-8-8-and-may-broadcast.md \
 	docs/adr/0263-a-promoted-node-closes-misinformed-connections.md \
-	docs/adr/0265-a-feed-continues-its-former-masters-stream.md \
 	docs/adr/0206-packages-are-built-with-a-profile.md \
 	docs/adr/0171-every-replica-is-a-prefix.md \
 	docs/adr/README.md \
