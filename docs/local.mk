@@ -125,7 +125,6 @@ EXTRA_DIST += \
 	docs/adr/0129-search-runs-in-its-own-process.md \
 	docs/adr/0130-search-follows-the-shards-by-cuts.md \
 	docs/adr/0131-indexes-are-updated-in-place.md \
-	docs/adr/0132-vectors-are-searched-by-their-codes.md \
 	docs/adr/0133-the-client-takes-a-drop-to-each-primary.md \
 	docs/adr/0138-a-member-waits-for-the-clusters-users.md \
 	docs/adr/0141-a-search-in-multi-runs-before-or-after-it.md \
@@ -136,10 +135,6 @@ EXTRA_DIST += \
 	docs/adr/0154-the-supervisor-writes-the-audit-log.md \
 	docs/adr/0248-a-diverged-node-takes-the-primarys-copy.md \
 	docs/adr/0161-one-table-of-operations.md \
-	docs/adr/0170-query-extras-cost-nothing-unless-used.md \
-	docs/adr/0200-the-search-process-saves-its-indexes.md \
-	docs/adr/0202-a-cursor-makes-its-pages-when-they-are-read.md \
-	docs/adr/0204-groups-are-made-during-the-match.md \
 	docs/adr/0210-copies-of-a-large-element-are-mapped-from-disk.md \
 	docs/adr/0216-data-that-nobody-waited-for.md \
 	docs/adr/0230-without-a-wal-the-node-fails-as-a-whole.md \
