@@ -102,9 +102,7 @@ EXTRA_DIST += \
 	docs/adr/0076-catch-up-before-serving.md \
 	docs/adr/0078-sentinel-in-the-proxies-and-a-relay-process.md \
 	docs/adr/0082-history-is-dropped-without-agreement.md \
-	docs/adr/0086-a-cluster-has-a-generated-id.md \
 	docs/adr/0087-reads-are-shared-as-hints.md \
-	docs/adr/0088-streams-of-redis-8.md \
 	docs/adr/0089-more-databases-on-standalone-nodes.md \
 	docs/adr/0092-spans-pass-through-a-lossy-ring.md \
 	docs/adr/0097-raft-over-cuts.md \
@@ -114,7 +112,6 @@ EXTRA_DIST += \
 	docs/adr/0118-connections-are-packed.md \
 	docs/adr/0119-a-sequence-lock-per-partition.md \
 	docs/adr/0120-a-type-is-one-folder.md \
-	docs/adr/0121-failover-settings-and-offsets.md \
 	docs/adr/0122-a-cluster-is-managed-from-any-member.md \
 	docs/adr/0123-workers-write-commands-for-redis-replicas.md \
 	docs/adr/0124-restore-and-repair-keep-the-old-files.md \
@@ -136,16 +133,12 @@ EXTRA_DIST += \
 	docs/adr/0248-a-diverged-node-takes-the-primarys-copy.md \
 	docs/adr/0161-one-table-of-operations.md \
 	docs/adr/0210-copies-of-a-large-element-are-mapped-from-disk.md \
-	docs/adr/0216-data-that-nobody-waited-for.md \
 	docs/adr/0230-without-a-wal-the-node-fails-as-a-whole.md \
 	docs/adr/0240-every-copy-is-a-cut.md \
-	docs/adr/0253-wait-confirms-a-position-in-one-history.md \
-	docs/adr/0260-a-partition-with-one-writer-is-plain.md \
 	docs/adr/0261-commands-are-handled-in-batches.md \
 	docs/adr/0262-idle-values-are-compressed-in-place.md \
 	docs/adr/0266-waits-are-sampled-and-prefixes-are-found-by-a-client.md \
 	docs/adr/0267-clients-see-redis-8-8-and-may-broadcast.md \
-	docs/adr/0263-a-promoted-node-closes-misinformed-connections.md \
 	docs/adr/0206-packages-are-built-with-a-profile.md \
 	docs/adr/0171-every-replica-is-a-prefix.md \
 	docs/adr/README.md \
