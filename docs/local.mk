@@ -79,7 +79,6 @@ EXTRA_DIST += \
 	docs/adr/0036-defragmentation-by-keyspace-walk.md \
 	docs/adr/0039-proxy-layers.md \
 	docs/adr/0040-an-absent-shard-holds-up-nothing-else.md \
-	docs/adr/0041-a-successor-starts-before-the-reaping.md \
 	docs/adr/0042-a-successor-continues-the-link.md \
 	docs/adr/0043-an-upgrade-executes-the-new-supervisor.md \
 	docs/adr/0045-metrics-come-from-the-supervisor.md \
@@ -104,7 +103,6 @@ EXTRA_DIST += \
 	docs/adr/0082-history-is-dropped-without-agreement.md \
 	docs/adr/0087-reads-are-shared-as-hints.md \
 	docs/adr/0089-more-databases-on-standalone-nodes.md \
-	docs/adr/0092-spans-pass-through-a-lossy-ring.md \
 	docs/adr/0097-raft-over-cuts.md \
 	docs/adr/0108-one-way-to-end-a-connection.md \
 	docs/adr/0114-leases-overtake-data.md \
