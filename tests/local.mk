@@ -1040,6 +1040,7 @@ EXTRA_DIST += \
 	tests/redis-tcl.skip tests/redis-tcl-7.skip tests/redis-tcl-8.skip \
 	tests/unit/harness.c \
 	tests/model/commands.h \
+	tests/model/examples.def \
 	tests/model/examples.h \
 	tests/unit/harness.h \
 	tests/unit/redis_session.def \

@@ -1,4 +1,4 @@
-"""How the sweep uses each data command: its recipe is the EXAMPLE beside its row (include/bulkhead/command/table.def).
+"""How the sweep uses each data command: its recipe is its EXAMPLE in tests/model/examples.def.
 
 V is a value of the measured size, and N is the number in the keys' names. tests/process/test_sweep_recipes.py checks
 that every repetition does the command's work.

@@ -19,8 +19,8 @@ class Row(NamedTuple):
 @functools.cache
 def rows() -> list[Row]:
     text = subprocess.check_output(
-        ["cc", "-E", "-P", "-x", "c", "-I", TOP / "src", TOP / "include/bulkhead/command/table.def",
-         "-DCOMMAND(id,name,parent,arity,where,merge,flags,acl,first,last,step,key_flags,finder,group,since,...)="
+        ["cc", "-E", "-P", "-x", "c", "-I", TOP / "src", TOP / "include/bulkhead/command/table.def", TOP / "tests/model/examples.def",
+         "-DCOMMAND(number,id,name,parent,arity,where,keys,flags,acl,group,since,...)="
          "('row', #id): (name, #flags, since),",
          "-DEXAMPLE(id,fill,commands)=('example', #id): (fill, commands),"], text=True)
     table = ast.literal_eval(f"{{{text}}}")

@@ -1,4 +1,4 @@
-/* The EXAMPLE rows of the command table, as command lines. */
+/* The rows of examples.def, as command lines. */
 #ifndef BULKHEAD_TESTS_MODEL_EXAMPLES_H
 #define BULKHEAD_TESTS_MODEL_EXAMPLES_H
 
@@ -58,10 +58,9 @@ static inline bool example_of(unsigned row, struct example *ret)
 		unsigned id;
 		const char *fill, *commands;
 	} rows[] = {
-#define COMMAND(...)
 #define EXAMPLE(id, fill, commands) { COMMAND_##id, fill, commands },
-#include "bulkhead/command/table.def"
-#undef COMMAND
+#include "examples.def"
+#undef EXAMPLE
 	};
 	size_t i = 0;
 	while (rows[i].id != row) {

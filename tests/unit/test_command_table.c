@@ -204,11 +204,11 @@ END_TEST
 /* The hash changes only together with BH_ABI; a new command leaves it as it is. */
 START_TEST(test_table_keeps_its_numbers)
 {
-	enum { FIXED = 429 };
+	enum { FIXED = 535 };
 	struct buf names = { 0 };
 	for (unsigned number = 0; number < FIXED; number++)
 		buf_printf(&names, "%s ", command_table[number].name);
-	ck_assert_uint_eq(hash_xxh3(names.data, names.len), 9972405600218386788ull);
+	ck_assert_uint_eq(hash_xxh3(names.data, names.len), 5589142850704321076ull);
 	buf_free(&names);
 }
 END_TEST

@@ -203,15 +203,15 @@ struct command {
 	const char *name;    /* lower case; subcommands as "client|list" */
 	const char *display; /* last part: "list" */
 	int16_t arity;       /* as Redis: negative = at least */
-	uint16_t id;         /* of numbers.def, and the index in command_table */
+	uint16_t id;         /* its number, and the index in command_table */
 	int16_t parent;      /* row of the container, -1 */
 	uint8_t where;       /* enum run_where */
-	uint8_t merge;       /* enum merge_how */
+	uint8_t merge;       /* enum merge_how; optional */
 	uint32_t flags;
 	uint32_t acl;
 	int16_t first_key, last_key, key_step; /* 0: no keys */
 	uint16_t key_flags;
-	key_finder_fn find_keys; /* NULL: the fixed positions above */
+	key_finder_fn find_keys; /* optional; NULL: the fixed positions above */
 
 	/* Optional columns, 0 by default. */
 	uint32_t traits;    /* enum command_trait */
@@ -223,12 +223,17 @@ struct command {
 	const char *group, *since, *complexity /* or NULL */, *summary;
 };
 
+/* clang-format off */
 enum command_id {
-#define NUMBER(number, id) COMMAND_##id = (number),
-#include "bulkhead/command/numbers.def"
-#undef NUMBER
-	COMMAND__COUNT
+#define COMMAND(number, id, ...) COMMAND_##id = (number),
+#include "bulkhead/command/table.def"
+#undef COMMAND
+	COMMAND__COUNT = 0
+#define COMMAND(...) + 1 /* NOLINT(bugprone-macro-parentheses): a term of the sum */
+#include "bulkhead/command/table.def"
+#undef COMMAND
 };
+/* clang-format on */
 
 extern const struct command command_table[COMMAND__COUNT];
 

@@ -21,7 +21,7 @@
 #define READ_RUN_SCRIPT(row, flags)
 
 static const command_fn reads[COMMAND__COUNT] = {
-#define COMMAND(row, name, parent, arity, where, merge, flags, ...) READ_##where(row, flags)
+#define COMMAND(number, row, name, parent, arity, where, keys, flags, ...) READ_##where(row, flags)
 #include "bulkhead/command/table.def"
 #undef COMMAND
 };

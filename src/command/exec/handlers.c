@@ -22,7 +22,7 @@ _Static_assert((int)COMMAND__COUNT <= (int)BH_COMMANDS_MAX,
 #define HANDLER_RUN_SCRIPT(row)
 
 static command_fn handlers[COMMAND__COUNT] = {
-#define COMMAND(row, name, parent, arity, where, ...) HANDLER_##where(row)
+#define COMMAND(number, row, name, parent, arity, where, ...) HANDLER_##where(row)
 #include "bulkhead/command/table.def"
 #undef COMMAND
 };

@@ -10,14 +10,6 @@
 
 enum { IS_INTERNAL = 1 };
 
-/* With each row numbered once (-Woverride-init), equal counts mean that no number is left out. */
-enum {
-#define COMMAND(id, ...) ROW_##id,
-#include "bulkhead/command/table.def"
-#undef COMMAND
-	ROW_COUNT
-};
-_Static_assert((int)ROW_COUNT == (int)COMMAND__COUNT, "numbers.def counts from 0 without gaps");
 _Static_assert((int)COMMAND__COUNT <= (int)COMMAND_NUMBERS_MAX, "raise it, and BH_ABI");
 
 static uint32_t fingerprint(const struct command *cmd)

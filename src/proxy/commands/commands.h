@@ -27,7 +27,7 @@ struct client;
 #define DECLARE_RUN_HOME_ALL(row)
 #define DECLARE_RUN_SCRIPT(row)
 
-#define COMMAND(row, name, parent, arity, where, ...) DECLARE_##where(row)
+#define COMMAND(number, row, name, parent, arity, where, ...) DECLARE_##where(row)
 #include "bulkhead/command/table.def"
 #undef COMMAND
 /* clang-format on */

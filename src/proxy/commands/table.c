@@ -16,7 +16,7 @@
 #define HANDLER_RUN_SCRIPT(row)
 
 static const proxy_command_fn handlers[COMMAND__COUNT] = {
-#define COMMAND(row, name, parent, arity, where, ...) HANDLER_##where(row)
+#define COMMAND(number, row, name, parent, arity, where, ...) HANDLER_##where(row)
 #include "bulkhead/command/table.def"
 #undef COMMAND
 };
