@@ -84,36 +84,64 @@ static void write_categories(struct buf *out, int resp, uint32_t categories)
 /* ---- key specifications ---- */
 
 struct key_spec {
-	int first, last, step; /* last: relative to first, or negative from the end */
+	int first; /* the first key, or where the search for `word` starts */
+	int last;  /* relative to the first key, or negative from the end */
+	int step;
+	int limit; /* 2: only the first half of the range are keys; 0: all */
 	uint32_t flags;
 	const char *notes; /* or NULL */
+	const char *word;  /* the keys follow it; or NULL */
 	bool is_counted;   /* `first` is the number of keys, which follow it */
+	bool is_unknown;   /* the command line does not tell where the keys are */
 };
 
-static void write_range(struct buf *out, int resp, const struct key_spec *spec)
+static void write_number(struct buf *out, const char *name, int value)
 {
-	resp_write_bulk_str(out, "range");
-	resp_write_bulk_str(out, "spec");
-	resp_write_map_head(out, resp, 3);
-	resp_write_bulk_str(out, "lastkey");
-	resp_write_int(out, spec->last);
-	resp_write_bulk_str(out, "keystep");
-	resp_write_int(out, spec->step);
-	resp_write_bulk_str(out, "limit");
-	resp_write_int(out, 0);
+	resp_write_bulk_str(out, name);
+	resp_write_int(out, value);
 }
 
-static void write_keynum(struct buf *out, int resp, int step)
+/* Begins one of the two steps that find keys. Its parameters follow, as so many pairs. */
+static void begin_step(struct buf *out, int resp, const char *name, const char *type, size_t pairs)
 {
-	resp_write_bulk_str(out, "keynum");
+	resp_write_bulk_str(out, name);
+	resp_write_map_head(out, resp, 2);
+	resp_write_bulk_str(out, "type");
+	resp_write_bulk_str(out, type);
 	resp_write_bulk_str(out, "spec");
-	resp_write_map_head(out, resp, 3);
-	resp_write_bulk_str(out, "keynumidx");
-	resp_write_int(out, 0);
-	resp_write_bulk_str(out, "firstkey");
-	resp_write_int(out, 1);
-	resp_write_bulk_str(out, "keystep");
-	resp_write_int(out, step);
+	resp_write_map_head(out, resp, pairs);
+}
+
+static void write_begin_search(struct buf *out, int resp, const struct key_spec *spec)
+{
+	if (spec->is_unknown) {
+		begin_step(out, resp, "begin_search", "unknown", 0);
+	} else if (spec->word) {
+		begin_step(out, resp, "begin_search", "keyword", 2);
+		resp_write_bulk_str(out, "keyword");
+		resp_write_bulk_str(out, spec->word);
+		write_number(out, "startfrom", spec->first);
+	} else {
+		begin_step(out, resp, "begin_search", "index", 1);
+		write_number(out, "index", spec->first);
+	}
+}
+
+static void write_find_keys(struct buf *out, int resp, const struct key_spec *spec)
+{
+	if (spec->is_unknown) {
+		begin_step(out, resp, "find_keys", "unknown", 0);
+	} else if (spec->is_counted) {
+		begin_step(out, resp, "find_keys", "keynum", 3);
+		write_number(out, "keynumidx", 0);
+		write_number(out, "firstkey", 1);
+		write_number(out, "keystep", spec->step);
+	} else {
+		begin_step(out, resp, "find_keys", "range", 3);
+		write_number(out, "lastkey", spec->last);
+		write_number(out, "keystep", spec->step);
+		write_number(out, "limit", spec->limit);
+	}
 }
 
 static void write_spec(struct buf *out, int resp, const struct key_spec *spec)
@@ -125,21 +153,8 @@ static void write_spec(struct buf *out, int resp, const struct key_spec *spec)
 	}
 	resp_write_bulk_str(out, "flags");
 	write_words(out, resp, key_words, spec->flags);
-	resp_write_bulk_str(out, "begin_search");
-	resp_write_map_head(out, resp, 2);
-	resp_write_bulk_str(out, "type");
-	resp_write_bulk_str(out, "index");
-	resp_write_bulk_str(out, "spec");
-	resp_write_map_head(out, resp, 1);
-	resp_write_bulk_str(out, "index");
-	resp_write_int(out, spec->first);
-	resp_write_bulk_str(out, "find_keys");
-	resp_write_map_head(out, resp, 2);
-	resp_write_bulk_str(out, "type");
-	if (spec->is_counted)
-		write_keynum(out, resp, spec->step);
-	else
-		write_range(out, resp, spec);
+	write_begin_search(out, resp, spec);
+	write_find_keys(out, resp, spec);
 }
 
 /* The keys of a command line of `argc` words that are all the same. */
@@ -193,81 +208,36 @@ static void write_spec_per_key(struct buf *out, int resp, const struct command *
 	}
 }
 
-enum behind_word {
-	BEHIND_ONE,  /* key */
-	BEHIND_ALL,  /* that follows are keys (MIGRATE … KEYS) */
-	BEHIND_HALF, /* of what follows, the first one (XREAD … STREAMS) */
-};
-
 /* Keys behind a word. */
-static void write_word_spec(struct buf *out, int resp, const char *word, int from, uint32_t flags,
-			    enum behind_word behind)
-{
-	resp_write_map_head(out, resp, 3);
-	resp_write_bulk_str(out, "flags");
-	write_words(out, resp, key_words, flags);
-	resp_write_bulk_str(out, "begin_search");
-	resp_write_map_head(out, resp, 2);
-	resp_write_bulk_str(out, "type");
-	resp_write_bulk_str(out, "keyword");
-	resp_write_bulk_str(out, "spec");
-	resp_write_map_head(out, resp, 2);
-	resp_write_bulk_str(out, "keyword");
-	resp_write_bulk_str(out, word);
-	resp_write_bulk_str(out, "startfrom");
-	resp_write_int(out, from);
-	resp_write_bulk_str(out, "find_keys");
-	resp_write_map_head(out, resp, 2);
-	resp_write_bulk_str(out, "type");
-	resp_write_bulk_str(out, "range");
-	resp_write_bulk_str(out, "spec");
-	resp_write_map_head(out, resp, 3);
-	resp_write_bulk_str(out, "lastkey");
-	resp_write_int(out, behind == BEHIND_ONE ? 0 : -1);
-	resp_write_bulk_str(out, "keystep");
-	resp_write_int(out, 1);
-	resp_write_bulk_str(out, "limit");
-	resp_write_int(out, behind == BEHIND_HALF ? 2 : 0);
-}
-
 static void write_word_specs(struct buf *out, int resp, const struct command *cmd)
 {
 	const struct command_docs *docs = command_docs(cmd);
-	const uint32_t target = KEY_OW | KEY_UPDATE;
-	if (cmd->first_key == 0) {
-		resp_write_set_head(out, resp, 1);
-		write_word_spec(out, resp, docs->key_word, docs->key_from, cmd->key_flags,
-				BEHIND_HALF);
-		return;
-	}
 	const struct key_spec fixed = { .first = cmd->first_key,
 					.step = 1,
 					.flags = cmd->key_flags };
-	resp_write_set_head(out, resp, docs->key_word_too ? 3 : 2);
-	write_spec(out, resp, &fixed);
-	if (!docs->key_word_too) {
-		write_word_spec(out, resp, docs->key_word, docs->key_from,
-				cmd->key_flags | KEY_INCOMPLETE, BEHIND_ALL);
-		return;
-	}
-	write_word_spec(out, resp, docs->key_word, docs->key_from, target, BEHIND_ONE);
-	write_word_spec(out, resp, docs->key_word_too, docs->key_from, target, BEHIND_ONE);
-}
+	struct key_spec behind = { .word = docs->key_word,
+				   .first = docs->key_from,
+				   .last = -1,
+				   .step = 1,
+				   .flags = cmd->key_flags };
 
-static void write_unknown_spec(struct buf *out, int resp, const struct unknown_keys *keys)
-{
-	resp_write_map_head(out, resp, 4);
-	resp_write_bulk_str(out, "notes");
-	resp_write_bulk_str(out, keys->notes);
-	resp_write_bulk_str(out, "flags");
-	write_words(out, resp, key_words, keys->flags);
-	for (int i = 0; i < 2; i++) {
-		resp_write_bulk_str(out, i == 0 ? "begin_search" : "find_keys");
-		resp_write_map_head(out, resp, 2);
-		resp_write_bulk_str(out, "type");
-		resp_write_bulk_str(out, "unknown");
-		resp_write_bulk_str(out, "spec");
-		resp_write_map_head(out, resp, 0);
+	if (cmd->first_key == 0) { /* XREAD … STREAMS */
+		behind.limit = 2;
+		resp_write_set_head(out, resp, 1);
+		write_spec(out, resp, &behind);
+	} else if (!docs->key_word_too) { /* MIGRATE … KEYS */
+		behind.flags |= KEY_INCOMPLETE;
+		resp_write_set_head(out, resp, 2);
+		write_spec(out, resp, &fixed);
+		write_spec(out, resp, &behind);
+	} else { /* GEORADIUS … STORE or STOREDIST */
+		behind.last = 0;
+		behind.flags = KEY_OW | KEY_UPDATE;
+		resp_write_set_head(out, resp, 3);
+		write_spec(out, resp, &fixed);
+		write_spec(out, resp, &behind);
+		behind.word = docs->key_word_too;
+		write_spec(out, resp, &behind);
 	}
 }
 
@@ -283,8 +253,12 @@ static void write_unknown_specs(struct buf *out, int resp, const struct command 
 		n++;
 	resp_write_set_head(out, resp, n + 1);
 	write_spec(out, resp, &fixed);
-	for (size_t i = 0; i < n; i++)
-		write_unknown_spec(out, resp, &keys[i]);
+	for (size_t i = 0; i < n; i++) {
+		const struct key_spec unknown = { .is_unknown = true,
+						  .flags = keys[i].flags,
+						  .notes = keys[i].notes };
+		write_spec(out, resp, &unknown);
+	}
 }
 
 static void write_specs(struct buf *out, int resp, const struct command *cmd)
@@ -378,7 +352,7 @@ static bool is_top_level(const struct query *q, const struct command *cmd)
 	       query_offers(q, cmd);
 }
 
-static void reply_all(const struct query *q)
+const char *query_command(const struct query *q)
 {
 	struct buf *out = q->out;
 	size_t n = 0, at = out->len;
@@ -389,20 +363,13 @@ static void reply_all(const struct query *q)
 		}
 	}
 	resp_insert_head(out, at, q->resp, '*', n);
-}
-
-const char *query_command(const struct query *q)
-{
-	reply_all(q);
 	return NULL;
 }
 
 const char *query_command_info(const struct query *q)
 {
-	if (q->argc == 2) {
-		reply_all(q);
-		return NULL;
-	}
+	if (q->argc == 2)
+		return query_command(q);
 	struct buf *out = q->out;
 	const size_t at = out->len;
 	resp_write_array_head(out, q->argc - 2);
@@ -446,7 +413,7 @@ static bool is_in_category(const struct command *cmd, const struct arg *category
 static bool is_in_module(const struct command *cmd, const struct arg *module)
 {
 	const char *name = modules_name_of(cmd);
-	return name && strlen(name) == module->len && memcmp(name, module->ptr, module->len) == 0;
+	return name && arg_equals(module, name);
 }
 
 static bool is_listed(const struct command *cmd, enum list_filter filter, const struct arg *value,
