@@ -196,8 +196,8 @@ struct key_ref {
 struct command;
 /* Finds keys that do not lie at fixed positions. Writes at most `max` refs, returns how many there
  * are, or -1 if the arguments are not of the command's form. */
-typedef int (*key_finder_fn)(const struct command *cmd, uint32_t argc, const struct arg *argv,
-			     struct key_ref *out, uint32_t max);
+typedef int key_finder_fn(const struct command *cmd, uint32_t argc, const struct arg *argv,
+			  struct key_ref *out, uint32_t max);
 
 struct command {
 	const char *name;    /* lower case; subcommands as "client|list" */
@@ -211,7 +211,7 @@ struct command {
 	uint32_t acl;
 	int16_t first_key, last_key, key_step; /* 0: no keys */
 	uint16_t key_flags;
-	key_finder_fn find_keys; /* optional; NULL: the fixed positions above */
+	key_finder_fn *find_keys; /* optional; NULL: the fixed positions above */
 
 	/* Optional columns, 0 by default. */
 	uint32_t traits;    /* enum command_trait */

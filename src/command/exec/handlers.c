@@ -10,19 +10,9 @@ _Static_assert((int)COMMAND__COUNT <= (int)BH_COMMANDS_MAX,
 	       "every row has its counters in the shared pages");
 
 /* clang-format off */
-#define HANDLER_RUN_PROXY(row)
-#define HANDLER_RUN_CONTAINER(row)
-#define HANDLER_RUN_ONE(row) [COMMAND_##row] = run_##row,
-#define HANDLER_RUN_SPLIT(row) [COMMAND_##row] = run_##row,
-#define HANDLER_RUN_ALL(row) [COMMAND_##row] = run_##row,
-#define HANDLER_RUN_SCAN(row) [COMMAND_##row] = run_##row,
-#define HANDLER_RUN_CHANNEL(row) [COMMAND_##row] = run_##row,
-#define HANDLER_RUN_HOME(row) [COMMAND_##row] = run_##row,
-#define HANDLER_RUN_HOME_ALL(row)
-#define HANDLER_RUN_SCRIPT(row)
-
 static command_fn handlers[COMMAND__COUNT] = {
-#define COMMAND(number, row, name, parent, arity, where, ...) HANDLER_##where(row)
+#define COMMAND(number, row, name, parent, arity, where, ...) \
+	IF_HANDLED_##where([COMMAND_##row] = run_##row,)
 #include "bulkhead/command/table.def"
 #undef COMMAND
 };

@@ -7,18 +7,20 @@
 #include "bulkhead/command/exec.h"
 
 /* clang-format off */
-#define DECLARE_RUN_PROXY(row)
-#define DECLARE_RUN_CONTAINER(row)
-#define DECLARE_RUN_ONE(row) void run_##row(struct exec *x);
-#define DECLARE_RUN_SPLIT(row) void run_##row(struct exec *x);
-#define DECLARE_RUN_ALL(row) void run_##row(struct exec *x);
-#define DECLARE_RUN_SCAN(row) void run_##row(struct exec *x);
-#define DECLARE_RUN_CHANNEL(row) void run_##row(struct exec *x);
-#define DECLARE_RUN_HOME(row) void run_##row(struct exec *x);
-#define DECLARE_RUN_HOME_ALL(row)
-#define DECLARE_RUN_SCRIPT(row)
+/* Each keeps its argument if rows with that placement have such a function. */
+#define IF_HANDLED_RUN_PROXY(...)
+#define IF_HANDLED_RUN_CONTAINER(...)
+#define IF_HANDLED_RUN_ONE(...) __VA_ARGS__
+#define IF_HANDLED_RUN_SPLIT(...) __VA_ARGS__
+#define IF_HANDLED_RUN_ALL(...) __VA_ARGS__
+#define IF_HANDLED_RUN_SCAN(...) __VA_ARGS__
+#define IF_HANDLED_RUN_CHANNEL(...) __VA_ARGS__
+#define IF_HANDLED_RUN_HOME(...) __VA_ARGS__
+#define IF_HANDLED_RUN_HOME_ALL(...)
+#define IF_HANDLED_RUN_SCRIPT(...)
 
-#define COMMAND(number, row, name, parent, arity, where, ...) DECLARE_##where(row)
+#define COMMAND(number, row, name, parent, arity, where, ...) \
+	IF_HANDLED_##where(void run_##row(struct exec *x);)
 #include "bulkhead/command/table.def"
 #undef COMMAND
 /* clang-format on */

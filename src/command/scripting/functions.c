@@ -306,16 +306,13 @@ void run_function_dump(struct exec *x)
 
 bool library_dump_is_valid(const struct arg *payload, const uint8_t **ret_end)
 {
-	uint64_t crc = 0;
 	if (payload->len < FOOTER_BYTES)
 		return false;
 	const uint8_t *foot = payload->ptr + payload->len - FOOTER_BYTES;
-	for (unsigned i = 0; i < sizeof(crc); i++)
-		crc |= (uint64_t)foot[FOOTER_VERSION_BYTES + i] << 8 * i;
+	const uint64_t crc = get_le(foot + FOOTER_VERSION_BYTES, sizeof(crc));
 	*ret_end = foot;
-	unsigned version = (unsigned)foot[0] | (unsigned)foot[1] << 8;
-	uint64_t covered = payload->len - sizeof(crc);
-	return rdb_version_is_known(version) && crc == crc64_jones(0, payload->ptr, covered);
+	return rdb_version_is_known(get_le(foot, FOOTER_VERSION_BYTES)) &&
+	       crc == crc64_jones(0, payload->ptr, payload->len - sizeof(crc));
 }
 
 int library_dump_next(const uint8_t **at, const uint8_t *end, struct buf *code)

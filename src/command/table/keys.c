@@ -15,13 +15,13 @@ static void put(struct key_ref *out, uint32_t max, uint32_t n, uint32_t index, u
 		out[n] = (struct key_ref){ .index = index, .flags = flags };
 }
 
-static int source_and_target(uint32_t argc, uint32_t source_flags, uint32_t target_flags,
-			     struct key_ref *out, uint32_t max)
+static int first_two(uint32_t argc, uint32_t first_flags, uint32_t second_flags,
+		     struct key_ref *out, uint32_t max)
 {
 	if (argc < 3)
 		return -1;
-	put(out, max, 0, 1, source_flags);
-	put(out, max, 1, 2, target_flags);
+	put(out, max, 0, 1, first_flags);
+	put(out, max, 1, 2, second_flags);
 	return 2;
 }
 
@@ -30,7 +30,7 @@ int keys_copy(const struct command *cmd, uint32_t argc, const struct arg *argv, 
 {
 	(void)cmd;
 	(void)argv;
-	return source_and_target(argc, KEY_RO | KEY_ACCESS, KEY_OW | KEY_UPDATE, out, max);
+	return first_two(argc, KEY_RO | KEY_ACCESS, KEY_OW | KEY_UPDATE, out, max);
 }
 
 int keys_rename(const struct command *cmd, uint32_t argc, const struct arg *argv,
@@ -39,7 +39,7 @@ int keys_rename(const struct command *cmd, uint32_t argc, const struct arg *argv
 	(void)argv;
 	/* RENAMENX never replaces, so its target is an insertion. */
 	uint32_t target = cmd->id == COMMAND_renamenx ? KEY_OW | KEY_INSERT : KEY_OW | KEY_UPDATE;
-	return source_and_target(argc, KEY_RW | KEY_ACCESS | KEY_DELETE, target, out, max);
+	return first_two(argc, KEY_RW | KEY_ACCESS | KEY_DELETE, target, out, max);
 }
 
 int keys_target(const struct command *cmd, uint32_t argc, const struct arg *argv,
@@ -47,11 +47,7 @@ int keys_target(const struct command *cmd, uint32_t argc, const struct arg *argv
 {
 	(void)cmd;
 	(void)argv;
-	if (argc < 3)
-		return -1;
-	put(out, max, 0, 1, KEY_OW | KEY_UPDATE);
-	put(out, max, 1, 2, KEY_RO | KEY_ACCESS);
-	return 2;
+	return first_two(argc, KEY_OW | KEY_UPDATE, KEY_RO | KEY_ACCESS, out, max);
 }
 
 /* The number of keys in argument `at`, of which each is `step` arguments with what belongs to it;
@@ -109,18 +105,6 @@ int keys_target_counted(const struct command *cmd, uint32_t argc, const struct a
 	(void)cmd;
 	put(out, max, 0, 1, KEY_OW | KEY_UPDATE);
 	return counted_keys(argc, argv, 2, KEY_RO | KEY_ACCESS, out, max, 1);
-}
-
-int keys_target_sources(const struct command *cmd, uint32_t argc, const struct arg *argv,
-			struct key_ref *out, uint32_t max)
-{
-	(void)argv;
-	if (argc < 3)
-		return -1;
-	put(out, max, 0, 1, cmd->key_flags);
-	for (uint32_t i = 2; i < argc; i++)
-		put(out, max, i - 1, i, KEY_RO | KEY_ACCESS);
-	return (int)argc - 1;
 }
 
 /* Is the argument `word` (lower-case letters) in any case? */
@@ -214,20 +198,7 @@ int keys_move_element(const struct command *cmd, uint32_t argc, const struct arg
 {
 	(void)cmd;
 	(void)argv;
-	return source_and_target(argc, KEY_RW | KEY_ACCESS | KEY_DELETE, KEY_RW | KEY_INSERT, out,
-				 max);
-}
-
-int keys_numkeys(const struct command *cmd, uint32_t argc, const struct arg *argv,
-		 struct key_ref *out, uint32_t max)
-{
-	int64_t n;
-	if (argc < 3 || !num_parse_i64((const char *)argv[1].ptr, argv[1].len, &n) || n < 1 ||
-	    n > (int64_t)argc - 2)
-		return -1;
-	for (uint32_t i = 0; i < (uint32_t)n; i++)
-		put(out, max, i, 2 + i, cmd->key_flags);
-	return (int)n;
+	return first_two(argc, KEY_RW | KEY_ACCESS | KEY_DELETE, KEY_RW | KEY_INSERT, out, max);
 }
 
 int keys_script(const struct command *cmd, uint32_t argc, const struct arg *argv,
@@ -270,6 +241,13 @@ static int target_and_sources(uint32_t argc, uint32_t target, uint32_t target_fl
 	for (uint32_t i = target + 1; i < argc; i++)
 		put(out, max, i - target, i, KEY_RO | KEY_ACCESS);
 	return (int)(argc - target);
+}
+
+int keys_target_sources(const struct command *cmd, uint32_t argc, const struct arg *argv,
+			struct key_ref *out, uint32_t max)
+{
+	(void)argv;
+	return argc < 3 ? -1 : target_and_sources(argc, 1, cmd->key_flags, out, max);
 }
 
 int keys_bitop(const struct command *cmd, uint32_t argc, const struct arg *argv,
