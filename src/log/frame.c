@@ -96,12 +96,6 @@ void wal_frame_set_checksum(void *frame, uint64_t bytes, const void *rest, uint6
 	memcpy(frame, &crc, sizeof(crc));
 }
 
-void wal_frame_seal(struct buf *frame, uint64_t lsn, uint64_t stable, uint64_t key, uint64_t shards)
-{
-	wal_frame_close(frame, stable, key, shards, 0);
-	wal_frame_set_checksum(frame->data, frame->len, NULL, 0, lsn);
-}
-
 bool wal_frame_read(const void *p, uint64_t n, uint64_t lsn, struct wal_view *ret)
 {
 	struct wal_frame head;

@@ -184,7 +184,8 @@ static void add_frame(struct buf *log, uint64_t ms, uint64_t key, uint64_t shard
 
 	buf_append(&frame, &empty, sizeof(empty));
 	effect_encode(&e, &frame);
-	wal_frame_seal(&frame, log->len, 0, key, shards);
+	wal_frame_close(&frame, 0, key, shards, 0);
+	wal_frame_set_checksum(frame.data, frame.len, NULL, 0, log->len);
 	buf_append(log, frame.data, frame.len);
 	buf_free(&frame);
 }

@@ -512,7 +512,8 @@ START_TEST(test_log_frame_is_valid_in_its_place_only)
 	struct wal_view v;
 	buf_append(&frame, &empty, sizeof(empty));
 	buf_append_str(&frame, "some effects");
-	wal_frame_seal(&frame, 4000, 3000, 77, 5);
+	wal_frame_close(&frame, 3000, 77, 5, 0);
+	wal_frame_set_checksum(frame.data, frame.len, NULL, 0, 4000);
 	ck_assert_uint_eq(frame.len % 8, 0);
 	ck_assert(wal_frame_read(frame.data, frame.len, 4000, &v));
 	ck_assert_uint_eq(v.bytes, frame.len);

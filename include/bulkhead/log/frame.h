@@ -64,12 +64,9 @@ struct wal_opening {
 /* Appends the opening to a frame whose payload is complete. */
 void wal_frame_add_opening(struct buf *frame, const struct wal_opening *opening);
 
-/* Makes *frame, which holds a place for the header and the payload, a frame for the position.
- * `shards` 0: it is no part. Any process. */
-void wal_frame_seal(struct buf *frame, uint64_t lsn, uint64_t stable, uint64_t key,
-		    uint64_t shards);
-/* The same without the checksum. It does not read the payload. `flags` is WAL_FRAME_HAS_POINT after
- * wal_frame_add_opening(), and else 0. */
+/* Makes *frame, which holds a place for the header and the payload, a frame but for the checksum.
+ * It does not read the payload. `shards` 0: it is no part. `flags` is WAL_FRAME_HAS_POINT after
+ * wal_frame_add_opening(), and else 0. Any process. */
 void wal_frame_close(struct buf *frame, uint64_t stable, uint64_t key, uint64_t shards,
 		     uint32_t flags);
 /* Sets the checksum of a closed frame, of which `bytes` lie at `frame` and the others at `rest`.
