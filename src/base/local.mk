@@ -44,7 +44,6 @@ src_base_libbase_a_SOURCES = \
 	src/base/settings/ineffective.c \
 	src/base/settings/loglevel.c \
 	src/base/settings/machine.c \
-	src/base/settings/monitoring.c \
 	src/base/settings/loadmodule.c \
 	src/base/settings/option.c \
 	src/base/settings/redis-file.c \

@@ -103,7 +103,6 @@ static void format_values(const struct settings_row *row, char dst[TEXT_MAX])
 	case KIND_I64:
 	case KIND_MEMORY:
 	case KIND_MEMORY_OR_PERCENT:
-	case KIND_COUNT:
 		break;
 	}
 	format_range(row, range);

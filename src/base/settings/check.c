@@ -9,6 +9,7 @@
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/colocate.h"
 #include "bulkhead/base/num.h"
+#include "bulkhead/base/peers.h"
 #include <string.h>
 
 /* What the roles need to work at all: shards begin with 2.2 MiB of arena, and there are their
@@ -160,13 +161,73 @@ static bool has_two_buckets(const struct settings *s, char *reason)
 	       settings_refuse(reason, "cf-initial-size must be at least twice cf-bucket-size");
 }
 
+static bool check_tls_port(const struct settings *s, char *reason)
+{
+	return s->tls_port == 0 || s->tls_port != s->port ||
+	       settings_refuse(reason, "port is %d too; for TLS only, set port to 0", s->port);
+}
+
+static bool check_unixsocketperm(const struct settings *s, char *reason)
+{
+	const char *digits = s->unixsocketperm + strspn(s->unixsocketperm, "0");
+
+	return (strlen(digits) <= 3 && digits[strspn(digits, "01234567")] == '\0') ||
+	       settings_refuse(reason, "argument must be an octal mode between 0 and 777");
+}
+
+static bool check_admin_port(const struct settings *s, char *reason)
+{
+	int port = s->admin_port;
+
+	return port == 0 ||
+	       (port != s->port && port != s->tls_port &&
+		(s->node_id == 0 || port != s->peer_port)) ||
+	       settings_refuse(reason, "%d is already port, tls-port or peer-port", port);
+}
+
+static bool check_statsd_address(const struct settings *s, char *reason)
+{
+	struct peer_address addresses[PEERS_MAX];
+
+	return s->statsd_address[0] == '\0' ||
+	       peers_parse(s->statsd_address, addresses, reason) == 1 ||
+	       settings_refuse(reason, "expected one host:port or [IPv6]:port");
+}
+
+static bool check_statsd_prefix(const struct settings *s, char *reason)
+{
+	return s->statsd_prefix[strspn(s->statsd_prefix, SETTINGS_HOST_CHARACTERS)] == '\0' ||
+	       settings_refuse(reason, "only letters, digits, '.', '-' and '_' are allowed");
+}
+
+static bool check_statsd_tags(const struct settings *s, char *reason)
+{
+	if (s->statsd_tags[strspn(s->statsd_tags, SETTINGS_HOST_CHARACTERS ":/, ")] != '\0')
+		return settings_refuse(reason, "expected tags such as env:prod,team:cache");
+	return s->statsd_tags[0] == '\0' || s->statsd_format == STATSD_FORMAT_DOGSTATSD ||
+	       settings_refuse(reason, "tags need statsd-format = dogstatsd");
+}
+
+static bool check_otlp_endpoint(const struct settings *s, char *reason)
+{
+	const char *url = s->otlp_endpoint, *host = strstr(url, "://");
+
+	if (url[0] == '\0')
+		return true;
+	if ((strncmp(url, "http://", 7) != 0 && strncmp(url, "https://", 8) != 0) ||
+	    strchr("/:", host[3]) || strpbrk(url, " ?#"))
+		return settings_refuse(reason, "expected a URL such as http://localhost:4318");
+	return !strchr(url, '@') ||
+	       settings_refuse(reason, "credentials belong in otlp-headers-file, not in the URL");
+}
+
 static const struct check {
 	enum settings_id id; /* of the setting that is blamed */
 	int other;           /* another one on which it depends, or -1 */
 	bool (*is_good)(const struct settings *s, char *reason);
 } checks[] = {
-	{ SETTING_ID_tls_port, -1, settings_check_tls_port },
-	{ SETTING_ID_unixsocketperm, -1, settings_check_unixsocketperm },
+	{ SETTING_ID_tls_port, -1, check_tls_port },
+	{ SETTING_ID_unixsocketperm, -1, check_unixsocketperm },
 	{ SETTING_ID_reported_redis_version, -1, is_version },
 	{ SETTING_ID_node_memory, -1, node_memory_is_enough },
 	{ SETTING_ID_proto_max_bulk_len, SETTING_ID_slab_bytes, longest_argument_fits },
@@ -198,11 +259,11 @@ static const struct check {
 	{ SETTING_ID_sentinel_master_name, -1, settings_check_master_name },
 	{ SETTING_ID_replica_announce_ip, -1, settings_check_replica_announce_ip },
 	{ SETTING_ID_primary_port, -1, settings_check_primary_port },
-	{ SETTING_ID_admin_port, -1, settings_check_admin_port },
-	{ SETTING_ID_statsd_address, -1, settings_check_statsd_address },
-	{ SETTING_ID_statsd_prefix, -1, settings_check_statsd_prefix },
-	{ SETTING_ID_otlp_endpoint, -1, settings_check_otlp_endpoint },
-	{ SETTING_ID_statsd_tags, -1, settings_check_statsd_tags },
+	{ SETTING_ID_admin_port, -1, check_admin_port },
+	{ SETTING_ID_statsd_address, -1, check_statsd_address },
+	{ SETTING_ID_statsd_prefix, -1, check_statsd_prefix },
+	{ SETTING_ID_otlp_endpoint, -1, check_otlp_endpoint },
+	{ SETTING_ID_statsd_tags, -1, check_statsd_tags },
 	{ SETTING_ID_node_memory, SETTING_ID_peer_backlog_size, backlog_fits },
 };
 

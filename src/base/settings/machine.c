@@ -126,15 +126,17 @@ static void apply_v1_cpu(struct settings_machine *m, const char *dir)
 		limit_cpus(m, quota[0], period[0]);
 }
 
-/* Applies the limits of the group `group` below `mount` and of all its parents. */
-static void apply_groups(struct settings_machine *m, const char *mount, const char *group,
+/* Applies the limits of the group `group` below /sys/fs/cgroup`mount`, and of all its parents. */
+static void apply_groups(struct settings_machine *m, const char *root, const char *mount,
+			 const char *group,
 			 void (*apply)(struct settings_machine *m, const char *dir))
 {
 	char dir[PATH_MAX];
-	size_t mount_len = strlen(mount);
+	const int len = snprintf(dir, sizeof(dir), "%s/sys/fs/cgroup%s%s", root, mount, group);
 
-	if (snprintf(dir, sizeof(dir), "%s%s", mount, group) >= (int)sizeof(dir))
+	if (len >= (int)sizeof(dir))
 		return;
+	const size_t mount_len = (size_t)len - strlen(group);
 	for (int depth = 0; depth < CGROUP_DEPTH_MAX; depth++) {
 		char *slash;
 
@@ -163,30 +165,19 @@ static bool has_controller(const char *list, const char *name)
 /* One line of /proc/self/cgroup: "hierarchy:controllers:group"; version 2 has no controllers. */
 static void apply_line(const char *root, char *line, struct settings_machine *m)
 {
-	char mount[PATH_MAX];
 	char *controllers = strchr(line, ':');
 	char *group = controllers ? strchr(controllers + 1, ':') : NULL;
-	bool fits;
 
 	if (!group)
 		return;
 	*group++ = '\0';
 	controllers++;
-	if (*controllers == '\0') {
-		fits = snprintf(mount, sizeof(mount), "%s/sys/fs/cgroup", root) < PATH_MAX;
-		if (fits)
-			apply_groups(m, mount, group, apply_v2);
-	}
-	if (has_controller(controllers, "memory")) {
-		fits = snprintf(mount, sizeof(mount), "%s/sys/fs/cgroup/memory", root) < PATH_MAX;
-		if (fits)
-			apply_groups(m, mount, group, apply_v1_memory);
-	}
-	if (has_controller(controllers, "cpu")) {
-		fits = snprintf(mount, sizeof(mount), "%s/sys/fs/cgroup/cpu", root) < PATH_MAX;
-		if (fits)
-			apply_groups(m, mount, group, apply_v1_cpu);
-	}
+	if (*controllers == '\0')
+		apply_groups(m, root, "", group, apply_v2);
+	if (has_controller(controllers, "memory"))
+		apply_groups(m, root, "/memory", group, apply_v1_memory);
+	if (has_controller(controllers, "cpu"))
+		apply_groups(m, root, "/cpu", group, apply_v1_cpu);
 }
 
 /* The CPUs we may run on; on a machine with more than fit the set, all that are online. */

@@ -21,7 +21,6 @@ enum settings_kind {
 	KIND_OUTPUT_LIMITS,
 	KIND_PERCENTILES,
 	KIND_NOTIFY,
-	KIND_COUNT
 };
 
 #define SETTINGS_HOST_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_"
@@ -84,18 +83,15 @@ size_t settings_value_format(const struct settings_row *row, const void *field,
 			     char dst[SETTINGS_VALUE_MAX]);
 
 /* Parsers and formatters of the kinds that are lists; the contracts are the two above. */
-bool settings_addrs_parse(const struct settings_row *row, void *field, const char *text,
-			  char *reason);
-size_t settings_addrs_format(const struct settings_row *row, const void *field, char *dst);
-bool settings_output_limits_parse(const struct settings_row *row, void *field, const char *text,
-				  char *reason);
-size_t settings_output_limits_format(const struct settings_row *row, const void *field, char *dst);
+bool settings_addrs_parse(void *field, const char *text, char *reason);
+size_t settings_addrs_format(const void *field, char *dst);
+bool settings_output_limits_parse(void *field, const char *text, char *reason);
+size_t settings_output_limits_format(const void *field, char *dst);
 bool settings_percentiles_parse(const struct settings_row *row, void *field, const char *text,
 				char *reason);
-size_t settings_percentiles_format(const struct settings_row *row, const void *field, char *dst);
-bool settings_notify_parse(const struct settings_row *row, void *field, const char *text,
-			   char *reason);
-size_t settings_notify_format(const struct settings_row *row, const void *field, char *dst);
+size_t settings_percentiles_format(const void *field, char *dst);
+bool settings_notify_parse(void *field, const char *text, char *reason);
+size_t settings_notify_format(const void *field, char *dst);
 
 /* Writes a reason and returns false, so that a parser can end with it. */
 bool settings_refuse(char reason[SETTINGS_REASON_MAX], const char *fmt, ...)
@@ -224,17 +220,6 @@ bool settings_rewrite_users(const struct buf *users, const struct buf *text, str
 
 /* ineffective.c: for settings_check(), whose result it has. */
 int settings_check_protections(const struct settings *s, char *reason);
-
-/* tls.c: for settings_check(). */
-bool settings_check_tls_port(const struct settings *s, char *reason);
-bool settings_check_unixsocketperm(const struct settings *s, char *reason);
-
-/* monitoring.c: likewise. */
-bool settings_check_admin_port(const struct settings *s, char *reason);
-bool settings_check_statsd_address(const struct settings *s, char *reason);
-bool settings_check_statsd_prefix(const struct settings *s, char *reason);
-bool settings_check_otlp_endpoint(const struct settings *s, char *reason);
-bool settings_check_statsd_tags(const struct settings *s, char *reason);
 
 /* replication.c: one more than the ordinal of a host name such as db-2.example.org, or 0. */
 int settings_node_id_of_host(const char *host_name);

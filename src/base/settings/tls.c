@@ -1,4 +1,4 @@
-/* Rules for the tls-* and unixsocket settings. */
+/* Which changes of settings reload the certificates. */
 #include "settings-local.h"
 
 #include <string.h>
@@ -28,18 +28,4 @@ bool settings_changes_name_tls(const char *text, size_t len)
 {
 	return has_tls_prefix(text, len) || memmem(text, len, "\ntls-", 5) != NULL ||
 	       memmem(text, len, "\ncluster-secret", 15) != NULL;
-}
-
-bool settings_check_tls_port(const struct settings *s, char *reason)
-{
-	return s->tls_port == 0 || s->tls_port != s->port ||
-	       settings_refuse(reason, "port is %d too; for TLS only, set port to 0", s->port);
-}
-
-bool settings_check_unixsocketperm(const struct settings *s, char *reason)
-{
-	const char *digits = s->unixsocketperm + strspn(s->unixsocketperm, "0");
-
-	return (strlen(digits) <= 3 && digits[strspn(digits, "01234567")] == '\0') ||
-	       settings_refuse(reason, "argument must be an octal mode between 0 and 777");
 }

@@ -64,14 +64,12 @@ static bool has_address(const struct settings_addrs *addrs, const char *text)
 	return false;
 }
 
-bool settings_addrs_parse(const struct settings_row *row, void *field, const char *text,
-			  char *reason)
+bool settings_addrs_parse(void *field, const char *text, char *reason)
 {
 	struct settings_addrs addrs;
 	char word[WORD_MAX];
 	size_t n;
 
-	(void)row;
 	memset(&addrs, 0, sizeof(addrs));
 	while ((n = next_word(&text, word)) != 0) {
 		bool is_optional = word[0] == '-';
@@ -101,12 +99,11 @@ bool settings_addrs_parse(const struct settings_row *row, void *field, const cha
 	return true;
 }
 
-size_t settings_addrs_format(const struct settings_row *row, const void *field, char *dst)
+size_t settings_addrs_format(const void *field, char *dst)
 {
 	const struct settings_addrs *addrs = field;
 	size_t len = 0;
 
-	(void)row;
 	dst[0] = '\0';
 	for (int i = 0; i < addrs->count; i++)
 		len += (size_t)sprintf(dst + len, "%s%s%s", i == 0 ? "" : " ",
@@ -140,13 +137,11 @@ static bool limit_parse(char words[4][WORD_MAX], struct settings_output_limit *l
 }
 
 /* A class that the text does not name keeps its limits; the last of two entries counts. */
-bool settings_output_limits_parse(const struct settings_row *row, void *field, const char *text,
-				  char *reason)
+bool settings_output_limits_parse(void *field, const char *text, char *reason)
 {
 	struct settings_output_limits limits = *(struct settings_output_limits *)field;
 	char words[4][WORD_MAX];
 
-	(void)row;
 	do {
 		int class;
 
@@ -169,12 +164,11 @@ bool settings_output_limits_parse(const struct settings_row *row, void *field, c
 	return true;
 }
 
-size_t settings_output_limits_format(const struct settings_row *row, const void *field, char *dst)
+size_t settings_output_limits_format(const void *field, char *dst)
 {
 	const struct settings_output_limits *limits = field;
 	size_t len = 0;
 
-	(void)row;
 	for (int i = 0; i < SETTINGS_CLIENT_CLASSES; i++) {
 		const struct settings_output_limit *limit = &limits->of[i];
 
@@ -229,12 +223,11 @@ bool settings_percentiles_parse(const struct settings_row *row, void *field, con
 	return true;
 }
 
-size_t settings_percentiles_format(const struct settings_row *row, const void *field, char *dst)
+size_t settings_percentiles_format(const void *field, char *dst)
 {
 	const struct settings_percentiles *p = field;
 	size_t len = 0;
 
-	(void)row;
 	dst[0] = '\0';
 	for (int i = 0; i < p->count; i++) {
 		if (i > 0)
@@ -282,12 +275,10 @@ static unsigned all_in_a(void)
 	return bits;
 }
 
-bool settings_notify_parse(const struct settings_row *row, void *field, const char *text,
-			   char *reason)
+bool settings_notify_parse(void *field, const char *text, char *reason)
 {
 	unsigned bits = 0;
 
-	(void)row;
 	for (; *text != '\0'; text++) {
 		unsigned bit = *text == 'A' ? all_in_a() : 0;
 
@@ -303,13 +294,12 @@ bool settings_notify_parse(const struct settings_row *row, void *field, const ch
 	return true;
 }
 
-size_t settings_notify_format(const struct settings_row *row, const void *field, char *dst)
+size_t settings_notify_format(const void *field, char *dst)
 {
 	unsigned bits = *(const unsigned *)field;
 	bool is_all = (bits & all_in_a()) == all_in_a();
 	size_t len = 0;
 
-	(void)row;
 	if (is_all)
 		dst[len++] = 'A';
 	for (int i = is_all ? NOTIFY_IN_A : 0; i < NOTIFY_LETTERS; i++)

@@ -28,20 +28,12 @@ bool settings_refuse(char reason[SETTINGS_REASON_MAX], const char *fmt, ...)
 	return false;
 }
 
-static bool bool_parse(const struct settings_row *row, void *field, const char *text, char *reason)
+static bool bool_parse(bool *field, const char *text, char *reason)
 {
-	(void)row;
 	if (strcasecmp(text, "yes") != 0 && strcasecmp(text, "no") != 0)
 		return settings_refuse(reason, "argument must be 'yes' or 'no'");
-	*(bool *)field = strcasecmp(text, "yes") == 0;
+	*field = strcasecmp(text, "yes") == 0;
 	return true;
-}
-
-static size_t bool_format(const struct settings_row *row, const void *field, char *dst)
-{
-	(void)row;
-	strcpy(dst, *(const bool *)field ? "yes" : "no");
-	return strlen(dst);
 }
 
 static bool integer_parse(const struct settings_row *row, const char *text, int64_t *out,
@@ -70,23 +62,6 @@ static bool int_parse(const struct settings_row *row, void *field, const char *t
 	return true;
 }
 
-static size_t int_format(const struct settings_row *row, const void *field, char *dst)
-{
-	(void)row;
-	return num_format_i64(dst, *(const int *)field);
-}
-
-static bool i64_parse(const struct settings_row *row, void *field, const char *text, char *reason)
-{
-	return integer_parse(row, text, field, reason);
-}
-
-static size_t i64_format(const struct settings_row *row, const void *field, char *dst)
-{
-	(void)row;
-	return num_format_i64(dst, *(const int64_t *)field);
-}
-
 static bool bytes_in_range(const struct settings_row *row, uint64_t v, char *reason)
 {
 	if (v < (uint64_t)row->min || v > row->max)
@@ -112,12 +87,6 @@ static bool memory_parse(const struct settings_row *row, void *field, const char
 	return true;
 }
 
-static size_t memory_format(const struct settings_row *row, const void *field, char *dst)
-{
-	(void)row;
-	return (size_t)sprintf(dst, "%" PRIu64, *(const uint64_t *)field);
-}
-
 static bool memory_or_percent_parse(const struct settings_row *row, void *field, const char *text,
 				    char *reason)
 {
@@ -135,11 +104,8 @@ static bool memory_or_percent_parse(const struct settings_row *row, void *field,
 	return true;
 }
 
-static size_t memory_or_percent_format(const struct settings_row *row, const void *field, char *dst)
+static size_t memory_or_percent_format(int64_t v, char *dst)
 {
-	int64_t v = *(const int64_t *)field;
-
-	(void)row;
 	if (v < 0)
 		return (size_t)sprintf(dst, "%" PRId64 "%%", -v);
 	return num_format_i64(dst, v);
@@ -234,39 +200,44 @@ static bool string_parse(const struct settings_row *row, void *field, const char
 	return true;
 }
 
-static size_t string_format(const struct settings_row *row, const void *field, char *dst)
+static bool parse(const struct settings_row *row, void *field, const char *text, char *reason)
 {
-	(void)row;
-	strcpy(dst, field);
-	return strlen(dst);
+	switch (row->kind) {
+	case KIND_BOOL:
+		return bool_parse(field, text, reason);
+	case KIND_INT:
+		return int_parse(row, field, text, reason);
+	case KIND_I64:
+		return integer_parse(row, text, field, reason);
+	case KIND_MEMORY:
+		return memory_parse(row, field, text, reason);
+	case KIND_MEMORY_OR_PERCENT:
+		return memory_or_percent_parse(row, field, text, reason);
+	case KIND_ENUM:
+		return enum_parse(row, field, text, reason);
+	case KIND_STRING:
+		return string_parse(row, field, text, reason);
+	case KIND_ADDRS:
+		return settings_addrs_parse(field, text, reason);
+	case KIND_OUTPUT_LIMITS:
+		return settings_output_limits_parse(field, text, reason);
+	case KIND_PERCENTILES:
+		return settings_percentiles_parse(row, field, text, reason);
+	case KIND_NOTIFY:
+		return settings_notify_parse(field, text, reason);
+	}
+	BH_NEVER("not a kind of setting");
 }
-
-static const struct {
-	bool (*parse)(const struct settings_row *row, void *field, const char *text, char *reason);
-	size_t (*format)(const struct settings_row *row, const void *field, char *dst);
-} kinds[KIND_COUNT] = {
-	[KIND_BOOL] = { bool_parse, bool_format },
-	[KIND_INT] = { int_parse, int_format },
-	[KIND_I64] = { i64_parse, i64_format },
-	[KIND_MEMORY] = { memory_parse, memory_format },
-	[KIND_MEMORY_OR_PERCENT] = { memory_or_percent_parse, memory_or_percent_format },
-	[KIND_ENUM] = { enum_parse, enum_format },
-	[KIND_STRING] = { string_parse, string_format },
-	[KIND_ADDRS] = { settings_addrs_parse, settings_addrs_format },
-	[KIND_OUTPUT_LIMITS] = { settings_output_limits_parse, settings_output_limits_format },
-	[KIND_PERCENTILES] = { settings_percentiles_parse, settings_percentiles_format },
-	[KIND_NOTIFY] = { settings_notify_parse, settings_notify_format },
-};
 
 bool settings_value_parse(const struct settings_row *row, void *field, const char *text,
 			  char reason[SETTINGS_REASON_MAX])
 {
 	if (!(row->flags & SETTING_FIXED))
-		return kinds[row->kind].parse(row, field, text, reason);
+		return parse(row, field, text, reason);
 	if (strcasecmp(text, row->default_text) != 0)
 		return settings_refuse(reason, "only '%s' is supported. %s", row->default_text,
 				       row->help);
-	return kinds[row->kind].parse(row, field, row->default_text, reason);
+	return parse(row, field, row->default_text, reason);
 }
 
 const char *settings_value_clamp(const struct settings_row *row, const char *text,
@@ -288,5 +259,29 @@ const char *settings_value_clamp(const struct settings_row *row, const char *tex
 size_t settings_value_format(const struct settings_row *row, const void *field,
 			     char dst[SETTINGS_VALUE_MAX])
 {
-	return kinds[row->kind].format(row, field, dst);
+	switch (row->kind) {
+	case KIND_BOOL:
+		return strlen(strcpy(dst, *(const bool *)field ? "yes" : "no"));
+	case KIND_INT:
+		return num_format_i64(dst, *(const int *)field);
+	case KIND_I64:
+		return num_format_i64(dst, *(const int64_t *)field);
+	case KIND_MEMORY:
+		return (size_t)sprintf(dst, "%" PRIu64, *(const uint64_t *)field);
+	case KIND_MEMORY_OR_PERCENT:
+		return memory_or_percent_format(*(const int64_t *)field, dst);
+	case KIND_ENUM:
+		return enum_format(row, field, dst);
+	case KIND_STRING:
+		return strlen(strcpy(dst, field));
+	case KIND_ADDRS:
+		return settings_addrs_format(field, dst);
+	case KIND_OUTPUT_LIMITS:
+		return settings_output_limits_format(field, dst);
+	case KIND_PERCENTILES:
+		return settings_percentiles_format(field, dst);
+	case KIND_NOTIFY:
+		return settings_notify_format(field, dst);
+	}
+	BH_NEVER("not a kind of setting");
 }
