@@ -21,12 +21,14 @@ BH_SWITCH([werror],[treat compiler warnings as errors])
 BH_SWITCH([fault],[let tests kill a role at named points])
 AS_VAR_IF([bh_fault],[yes],
   [AC_DEFINE([BH_FAULT],[1],[Named points where a test can make a process die.])])
+AM_CONDITIONAL([ENABLE_FAULT],[test "$bh_fault" = yes])
 BH_SWITCH([tiny-slabs],[make rings and slabs so small that tests reach every limit])
 AS_VAR_IF([bh_tiny_slabs],[yes],
   [AC_DEFINE([BH_TINY_SLABS],[1],[Rings and slabs are tiny, so that tests reach every limit.])])
 BH_SWITCH([undo-check],[prove after every transaction that each changed byte was touched first])
 AS_VAR_IF([bh_undo_check],[yes],
   [AC_DEFINE([BH_UNDO_CHECK],[1],[Every transaction proves that each changed byte was touched.])])
+AM_CONDITIONAL([ENABLE_UNDO_CHECK],[test "$bh_undo_check" = yes])
 
 # Runtimes of sanitizers and of gcov open files and map memory when they like.
 AS_IF([test "$bh_asan$bh_ubsan$bh_tsan$bh_coverage" != nononono],

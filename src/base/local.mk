@@ -12,7 +12,6 @@ src_base_libbase_a_SOURCES = \
 	src/base/crc32c.c \
 	src/base/credentials.c \
 	src/base/edits.c \
-	src/base/fault.c \
 	src/base/glob.c \
 	src/base/hash.c \
 	src/base/inline.c \
@@ -64,6 +63,9 @@ src_base_libbase_a_SOURCES = \
 	src/base/thread.c \
 	src/base/url.c \
 	src/base/xxh3.c
+if ENABLE_FAULT
+src_base_libbase_a_SOURCES += tests/instrument/fault.c
+endif
 
 # The commit is asked for at every build, but the file changes only with it. If there is no answer, as for
 # root in a user's checkout, the last one stays. scripts/package reads the comment.

@@ -64,12 +64,13 @@ src_store_libstore_a_SOURCES = \
 	src/store/replication/vector.c \
 	src/store/scripts.c \
 	src/store/tx/compact.c \
-	src/store/tx/lock_check.c \
 	src/store/tx/prune.c \
 	src/store/tx/tx.c \
 	src/store/tx/tx_lock.c \
 	src/store/tx/tx_recover.c \
-	src/store/tx/undo_check.c \
 	src/store/tx/undo_index.c \
 	src/store/tx/undo_spill.c
+if ENABLE_UNDO_CHECK
+src_store_libstore_a_SOURCES += tests/instrument/lock_check.c tests/instrument/undo_check.c
+endif
 src_store_libstore_a_CPPFLAGS = $(STORE_CPPFLAGS)

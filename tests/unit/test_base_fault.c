@@ -2,7 +2,7 @@
 #ifndef BH_FAULT
 #define BH_FAULT 1
 #endif
-#include "../../src/base/fault.c"
+#include "../instrument/fault.c"
 
 #include <stdio.h>
 

@@ -43,7 +43,7 @@ void tx_lock_shard(struct shard *sh);
 /* After the commit or rollback: publishes `done`, and releases the transaction's locks. */
 void tx_unlock(struct shard *sh);
 
-#ifdef BH_UNDO_CHECK
+#ifdef BH_UNDO_CHECK /* defined in tests/instrument */
 /* Update, outdate and drop the map that tx_assert_locked() uses. */
 void lock_check_begin(struct shard *sh);
 void lock_check_end(struct shard *sh);
@@ -58,33 +58,15 @@ void undo_check_begin(struct shard *sh);
 void undo_check_reset(struct shard *sh);
 void undo_check_fini(struct shard *sh);
 #else
-#define lock_check_begin(sh) ((void)0)
-#define lock_check_end(sh) ((void)0)
-#define lock_check_fini(sh) ((void)0)
-static inline void undo_check_prepare(struct shard *sh)
-{
-	(void)sh;
-}
-static inline void undo_check_commit(struct shard *sh)
-{
-	(void)sh;
-}
-static inline void undo_check_rollback(struct shard *sh)
-{
-	(void)sh;
-}
-static inline void undo_check_begin(struct shard *sh)
-{
-	(void)sh;
-}
-static inline void undo_check_reset(struct shard *sh)
-{
-	(void)sh;
-}
-static inline void undo_check_fini(struct shard *sh)
-{
-	(void)sh;
-}
+#define lock_check_begin(sh) ((void)(sh))
+#define lock_check_end(sh) ((void)(sh))
+#define lock_check_fini(sh) ((void)(sh))
+#define undo_check_prepare(sh) ((void)(sh))
+#define undo_check_commit(sh) ((void)(sh))
+#define undo_check_rollback(sh) ((void)(sh))
+#define undo_check_begin(sh) ((void)(sh))
+#define undo_check_reset(sh) ((void)(sh))
+#define undo_check_fini(sh) ((void)(sh))
 #endif
 
 #endif
