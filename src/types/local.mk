@@ -1,5 +1,6 @@
 # types: one folder per data type. Each of its subfolders is compiled into the module of that name, so a
 # program links only the layers of a type that it uses.
+include src/types/common/local.mk
 include src/types/string/local.mk
 include src/types/list/local.mk
 include src/types/set/local.mk

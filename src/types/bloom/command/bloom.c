@@ -176,10 +176,8 @@ void run_bf_mexists(struct exec *x)
 
 void run_bf_card(struct exec *x)
 {
-	struct key k;
-	exec_key(x, 1, &k);
-	const struct entry *e = exec_lookup(x, &k);
-	if (exec_is_type(x, e, TYPE_BLOOM))
+	struct entry *e;
+	if (lookup_read(x, 1, TYPE_BLOOM, &e))
 		resp_write_int(x->reply, e != NULL ? (int64_t)bloom_items(filter_of(e)) : 0);
 }
 

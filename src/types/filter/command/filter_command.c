@@ -8,9 +8,7 @@ enum { CHUNK_BYTES_MAX = 16 << 20 };
 
 bool filter_require_arity(struct exec *x, bool condition)
 {
-	if (!condition)
-		exec_errorf(x, "ERR wrong number of arguments for '%s' command", x->cmd->name);
-	return condition;
+	return condition || refuse_arity(x);
 }
 
 uint32_t filter_find_option(const struct exec *x, uint32_t first, const char *word)

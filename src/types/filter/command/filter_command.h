@@ -4,8 +4,8 @@
 #define BULKHEAD_TYPES_FILTER_COMMAND_FILTER_COMMAND_H
 
 #include "bulkhead/resp/writer.h"
-#include "exec/exec-local.h"
 #include "exec/handlers.h"
+#include "types/common/command/handler.h"
 #include "types/filter/store/mutate_filter.h"
 
 #define ERR_FILTER_ABSENT "ERR not found"

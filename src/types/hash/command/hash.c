@@ -11,21 +11,6 @@
  * request is enough. */
 enum { FIELDS_UNASKED = 64, ITEM_REPLY_OVERHEAD = 32 };
 
-bool hash_lookup_read(struct exec *x, struct entry **ret)
-{
-	struct key k;
-	exec_key(x, 1, &k);
-	*ret = exec_lookup(x, &k);
-	return exec_is_type(x, *ret, TYPE_HASH);
-}
-
-bool hash_lookup_write(struct exec *x, struct key *ret_key, struct entry **ret)
-{
-	exec_key(x, 1, ret_key);
-	*ret = exec_lookup_write(x, ret_key);
-	return exec_is_type(x, *ret, TYPE_HASH);
-}
-
 bool hash_may_grow(struct exec *x, const struct entry *e, uint64_t fields)
 {
 	uint64_t bytes = 0;
@@ -49,11 +34,9 @@ static bool set_pairs(struct exec *x, int64_t *ret_created)
 	struct key k;
 	struct entry *e;
 	int64_t created = 0;
-	if (x->argc % 2 != 0) {
-		exec_errorf(x, "ERR wrong number of arguments for '%s' command", x->cmd->name);
-		return false;
-	}
-	if (!hash_lookup_write(x, &k, &e) || !hash_may_grow(x, e, x->argc / 2 - 1))
+	if (x->argc % 2 != 0)
+		return refuse_arity(x);
+	if (!lookup_write(x, 1, TYPE_HASH, &k, &e) || !hash_may_grow(x, e, x->argc / 2 - 1))
 		return false;
 	for (uint32_t i = 2; i < x->argc; i += 2) {
 		const struct arg *field = &x->argv[i], *value = &x->argv[i + 1];
@@ -92,7 +75,7 @@ void run_hsetnx(struct exec *x)
 	struct entry *e;
 	struct hash_item item;
 	const struct arg *field = &x->argv[2], *value = &x->argv[3];
-	if (!hash_lookup_write(x, &k, &e) || !hash_may_grow(x, e, 1))
+	if (!lookup_write(x, 1, TYPE_HASH, &k, &e) || !hash_may_grow(x, e, 1))
 		return;
 	bool is_there = mut_hash_lookup(x->sh, x->db, &k, &e, field->ptr, field->len, &item);
 	if (!is_there) {
@@ -113,7 +96,7 @@ void run_hincrby(struct exec *x)
 	struct hash_item item;
 	int64_t delta, value = 0, result;
 	const struct arg *field = &x->argv[2];
-	if (!exec_i64(x, 3, NULL, &delta) || !hash_lookup_write(x, &k, &e) ||
+	if (!exec_i64(x, 3, NULL, &delta) || !lookup_write(x, 1, TYPE_HASH, &k, &e) ||
 	    !hash_may_grow(x, e, 1))
 		return;
 	if (mut_hash_lookup(x->sh, x->db, &k, &e, field->ptr, field->len, &item) &&
@@ -154,7 +137,8 @@ void run_hincrbyfloat(struct exec *x)
 	long double delta, value = 0;
 	char result[NUM_LD_MAX];
 	const struct arg *field = &x->argv[2], *given = &x->argv[3];
-	if (!read_delta(x, &delta) || !hash_lookup_write(x, &k, &e) || !hash_may_grow(x, e, 1))
+	if (!read_delta(x, &delta) || !lookup_write(x, 1, TYPE_HASH, &k, &e) ||
+	    !hash_may_grow(x, e, 1))
 		return;
 	if (mut_hash_lookup(x->sh, x->db, &k, &e, field->ptr, field->len, &item) &&
 	    !num_parse_ld((const char *)hash_item_value(&item, NULL), item.value_len, &value)) {
@@ -181,7 +165,7 @@ void run_hdel(struct exec *x)
 	struct key k;
 	struct entry *e;
 	int64_t removed = 0;
-	if (!hash_lookup_write(x, &k, &e))
+	if (!lookup_write(x, 1, TYPE_HASH, &k, &e))
 		return;
 	size_t mark = notify_mark(x->sh);
 	for (uint32_t i = 2; e && i < x->argc; i++) {
@@ -210,7 +194,7 @@ void run_hget(struct exec *x)
 {
 	struct entry *e;
 	struct hash_item item;
-	if (!hash_lookup_read(x, &e))
+	if (!lookup_read(x, 1, TYPE_HASH, &e))
 		return;
 	if (!find(x, e, 2, &item))
 		resp_write_nil(x->reply, x->resp);
@@ -221,7 +205,7 @@ void run_hget(struct exec *x)
 void run_hmget(struct exec *x)
 {
 	struct entry *e;
-	if (!hash_lookup_read(x, &e))
+	if (!lookup_read(x, 1, TYPE_HASH, &e))
 		return;
 	resp_write_array_head(x->reply, x->argc - 2);
 	for (uint32_t i = 2; i < x->argc; i++) {
@@ -239,7 +223,7 @@ void run_hexists(struct exec *x)
 {
 	struct entry *e;
 	struct hash_item item;
-	if (hash_lookup_read(x, &e))
+	if (lookup_read(x, 1, TYPE_HASH, &e))
 		resp_write_int(x->reply, find(x, e, 2, &item));
 }
 
@@ -247,14 +231,14 @@ void run_hstrlen(struct exec *x)
 {
 	struct entry *e;
 	struct hash_item item;
-	if (hash_lookup_read(x, &e))
+	if (lookup_read(x, 1, TYPE_HASH, &e))
 		resp_write_int(x->reply, find(x, e, 2, &item) ? (int64_t)item.value_len : 0);
 }
 
 void run_hlen(struct exec *x)
 {
 	struct entry *e;
-	if (hash_lookup_read(x, &e))
+	if (lookup_read(x, 1, TYPE_HASH, &e))
 		resp_write_int(x->reply, e ? (int64_t)hash_count(e, shard_expiry_ms(x->sh)) : 0);
 }
 
@@ -295,7 +279,7 @@ static void list(struct exec *x, bool fields, bool values)
 {
 	struct entry *e;
 	struct listing l = { .x = x, .fields = fields, .values = values };
-	if (!hash_lookup_read(x, &e))
+	if (!lookup_read(x, 1, TYPE_HASH, &e))
 		return;
 	uint64_t n = e ? hash_count(e, shard_expiry_ms(x->sh)) : 0;
 	if (e && !may_list(x, e, &l))

@@ -162,7 +162,8 @@ void run_hgetdel(struct exec *x)
 	struct key k;
 	struct entry *e;
 	uint32_t first;
-	if (!hash_lookup_write(x, &k, &e) || !hash_read_fields(x, 2, ERR_NO_FIELDS, &first))
+	if (!lookup_write(x, 1, TYPE_HASH, &k, &e) ||
+	    !hash_read_fields(x, 2, ERR_NO_FIELDS, &first))
 		return;
 	resp_write_array_head(x->reply, x->argc - first);
 	size_t mark = notify_mark(x->sh);
@@ -208,7 +209,7 @@ void run_hgetex(struct exec *x)
 	struct options o = { .kind = GETEX };
 	struct key k;
 	struct entry *e;
-	if (!hash_lookup_write(x, &k, &e) || !read_options(x, &o))
+	if (!lookup_write(x, 1, TYPE_HASH, &k, &e) || !read_options(x, &o))
 		return;
 	if (o.expiry != UNSET && !hash_may_retime(x, e, o.n))
 		return;
@@ -284,7 +285,7 @@ void run_hsetex(struct exec *x)
 	struct options o = { .kind = SETEX };
 	struct key k;
 	struct entry *e;
-	if (!read_options(x, &o) || !hash_lookup_write(x, &k, &e))
+	if (!read_options(x, &o) || !lookup_write(x, 1, TYPE_HASH, &k, &e))
 		return;
 	if (!holds(x, &o, e)) {
 		resp_write_int(x->reply, 0);

@@ -18,12 +18,8 @@ bool hash_read_fields(struct exec *x, uint32_t at, const char *bad_number, uint3
 			      "position");
 		return false;
 	}
-	if (!exec_i64(x, at + 1, bad_number, &n))
+	if (!exec_i64_within(x, at + 1, 1, INT64_MAX, bad_number, &n))
 		return false;
-	if (n < 1) {
-		exec_error(x, bad_number);
-		return false;
-	}
 	if (n != (int64_t)x->argc - at - 2) {
 		exec_error(x, "ERR The `numfields` parameter must match the number of arguments");
 		return false;
@@ -65,12 +61,8 @@ static bool holds(enum condition c, uint64_t had, uint64_t at)
 bool hash_read_time(struct exec *x, uint32_t i, bool in_seconds, bool is_absolute, uint64_t *ret)
 {
 	int64_t value, at;
-	if (!exec_i64(x, i, NULL, &value))
+	if (!read_at_least(x, i, 0, "ERR invalid expire time, must be >= 0", &value))
 		return false;
-	if (value < 0) {
-		exec_error(x, "ERR invalid expire time, must be >= 0");
-		return false;
-	}
 	if (!exec_expiry(value, in_seconds, is_absolute ? 0 : (int64_t)x->sh->now_ms, &at) ||
 	    (uint64_t)at > HASH_EXPIRE_MAX) {
 		exec_error_expiry(x);
@@ -112,7 +104,8 @@ static void expire(struct exec *x, bool in_seconds, bool is_absolute)
 	struct entry *e;
 	uint64_t at;
 	uint32_t first;
-	if (!hash_lookup_write(x, &k, &e) || !hash_read_time(x, 2, in_seconds, is_absolute, &at))
+	if (!lookup_write(x, 1, TYPE_HASH, &k, &e) ||
+	    !hash_read_time(x, 2, in_seconds, is_absolute, &at))
 		return;
 	enum condition c = read_condition(&x->argv[3]);
 	if (!hash_read_fields(x, c == ALWAYS ? 3 : 4,
@@ -161,7 +154,8 @@ void run_hpersist(struct exec *x)
 	struct key k;
 	struct entry *e;
 	uint32_t first;
-	if (!hash_lookup_write(x, &k, &e) || !hash_read_fields(x, 2, ERR_NO_FIELDS, &first) ||
+	if (!lookup_write(x, 1, TYPE_HASH, &k, &e) ||
+	    !hash_read_fields(x, 2, ERR_NO_FIELDS, &first) ||
 	    !hash_may_retime(x, e, x->argc - first))
 		return;
 	resp_write_array_head(x->reply, x->argc - first);
@@ -201,7 +195,7 @@ static void reply_expiry(struct exec *x, bool in_seconds, bool is_absolute)
 {
 	struct entry *e;
 	uint32_t first;
-	if (!hash_lookup_read(x, &e) || !hash_read_fields(x, 2, ERR_NO_FIELDS, &first))
+	if (!lookup_read(x, 1, TYPE_HASH, &e) || !hash_read_fields(x, 2, ERR_NO_FIELDS, &first))
 		return;
 	resp_write_array_head(x->reply, x->argc - first);
 	for (uint32_t i = first; i < x->argc; i++) {

@@ -1,6 +1,5 @@
 /* HRANDFIELD. Whatever is asked for, time and memory follow the reply's size. */
 #include "bulkhead/base/mem.h"
-#include "bulkhead/base/rand.h"
 #include "bulkhead/resp/writer.h"
 #include "exec/handlers.h"
 #include "types/hash/command/hash-local.h"
@@ -90,39 +89,25 @@ static void distinct_of_list(struct choice *c, uint64_t n)
 	mem_free(refs);
 }
 
-/* Puts the place into a set with open addressing; false: it was there. */
-static bool remember(hash_ref *set, uint64_t mask, hash_ref ref)
-{
-	uint64_t at = ((uint64_t)(uintptr_t)ref * 0x9e3779b97f4a7c15ull) >> 20 & mask;
-	for (; set[at] != NULL; at = (at + 1) & mask)
-		if (set[at] == ref)
-			return false;
-	set[at] = ref;
-	return true;
-}
-
 /* Few different fields of a big hash: any, but none twice. */
 static void distinct_of_table(struct choice *c, uint64_t n)
 {
-	uint64_t room = 16;
-	while (room < 2 * n)
-		room *= 2;
-	hash_ref *seen = mem_calloc(room, sizeof(*seen));
+	struct drawn seen;
+	drawn_init(&seen, n);
 	write_head(c, n);
 	while (n > 0) {
 		hash_ref ref = draw(c);
-		if (!remember(seen, room - 1, ref))
+		if (!drawn_add(&seen, (uintptr_t)ref))
 			continue;
 		write_item(c, ref);
 		n--;
 	}
-	mem_free(seen);
+	drawn_fini(&seen);
 }
 
+/* There are at least n fields. */
 static void distinct(struct choice *c, uint64_t n)
 {
-	if (n > c->fields)
-		n = c->fields;
 	if (should_draw(c, n) && n < c->fields / LIST_SHARE)
 		distinct_of_table(c, n);
 	else
@@ -138,29 +123,6 @@ static void one(struct choice *c)
 	hash_ref *refs = all_refs(c);
 	write_item(c, refs[rng_below(&c->rng, c->fields)]);
 	mem_free(refs);
-}
-
-static bool read_options(struct exec *x, int64_t *ret_count, bool *ret_with_values)
-{
-	int64_t count;
-	if (!exec_i64(x, 2, NULL, &count))
-		return false;
-	if (count == INT64_MIN) {
-		exec_errorf(x, "ERR value is out of range, value must between %lld and %lld",
-			    (long long)-INT64_MAX, (long long)INT64_MAX);
-		return false;
-	}
-	*ret_with_values = x->argc == 4;
-	if (x->argc > 4 || (x->argc == 4 && !exec_arg_is(&x->argv[3], "withvalues"))) {
-		exec_error(x, ERR_SYNTAX);
-		return false;
-	}
-	if (*ret_with_values && (count < -INT64_MAX / 2 || count > INT64_MAX / 2)) {
-		exec_error(x, "ERR value is out of range");
-		return false;
-	}
-	*ret_count = count;
-	return true;
 }
 
 /* The size of the reply by that of the hash. */
@@ -181,9 +143,9 @@ void run_hrandfield(struct exec *x)
 	struct entry *e;
 	int64_t count = 1;
 	bool has_count = x->argc > 2;
-	if (has_count && !read_options(x, &count, &c.with_values))
+	if (has_count && !read_random_count(x, "withvalues", &count, &c.with_values))
 		return;
-	if (!hash_lookup_read(x, &e))
+	if (!lookup_read(x, 1, TYPE_HASH, &e))
 		return;
 	c.e = e;
 	c.fields = e ? hash_count(e, shard_expiry_ms(x->sh)) : 0;
@@ -199,12 +161,12 @@ void run_hrandfield(struct exec *x)
 		n = c.fields;
 	if (!may_reply(x, &c, n))
 		return;
-	memcpy(c.rng.s, x->sh->rng_state, sizeof(c.rng.s));
+	c.rng = draws_begin(x);
 	if (!has_count)
 		one(&c);
 	else if (count < 0)
 		any(&c, n);
 	else
 		distinct(&c, n);
-	memcpy(x->sh->rng_state, c.rng.s, sizeof(c.rng.s));
+	draws_end(x, &c.rng);
 }

@@ -23,6 +23,6 @@ void run_hscan(struct exec *x)
 {
 	uint64_t cursor;
 	struct entry *e;
-	if (exec_cursor(x, 2, &cursor) && hash_lookup_read(x, &e))
+	if (exec_cursor(x, 2, &cursor) && lookup_read(x, 1, TYPE_HASH, &e))
 		collection_scan(x, e, cursor, step, "novalues");
 }

@@ -15,8 +15,8 @@
 #include "bulkhead/json/path.h"
 #include "bulkhead/json/print.h"
 #include "bulkhead/resp/writer.h"
-#include "exec/exec-local.h"
 #include "exec/handlers.h"
+#include "types/common/command/handler.h"
 #include "types/json/store/document.h"
 
 #define ERR_JSON_NO_KEY "ERR could not perform this operation on a key that doesn't exist"
@@ -54,12 +54,6 @@ static inline struct json_bytes arg_bytes(const struct exec *x, uint32_t i)
 	return (struct json_bytes){ (const char *)x->argv[i].ptr, x->argv[i].len };
 }
 
-static inline bool json_refuse(struct exec *x, const char *error)
-{
-	exec_error(x, error);
-	return false;
-}
-
 /* Returns the element nearest to an index that may count from the end; 0 if there is none. */
 static inline uint32_t json_nearest_index(int64_t index, int64_t count)
 {
@@ -69,7 +63,6 @@ static inline uint32_t json_nearest_index(int64_t index, int64_t count)
 
 /* ---- request.c ---- */
 
-bool json_refuse_arity(struct exec *x);
 void json_request_init(struct request *r, struct exec *x);
 /* Appends if there is memory for it, and else sets r->error. Answers nothing. */
 bool json_append_checked(struct request *r, struct buf *b, const void *bytes, size_t len);

@@ -70,7 +70,7 @@ static void run_insertion(struct exec *x, bool has_index)
 
 void run_json_arrappend(struct exec *x)
 {
-	if (x->argc > 3 || json_refuse_arity(x))
+	if (x->argc > 3 || refuse_arity(x))
 		run_insertion(x, false);
 }
 

@@ -25,9 +25,9 @@ static bool read_options(struct exec *x, struct get *g)
 		struct json_bytes *option = white_space_option(&x->argv[i], &g->style.format);
 		const bool is_format = exec_arg_is(&x->argv[i], "format");
 		if (is_format && x->resp == 2 && g->count == 0)
-			return json_refuse(x, ERR_JSON_NEEDS_RESP3);
+			return refuse(x, ERR_JSON_NEEDS_RESP3);
 		if ((is_format || option != NULL) && ++i == x->argc)
-			return json_refuse_arity(x);
+			return refuse_arity(x);
 		if (is_format && !json_read_form(x, i, FORM_STRINGS, &g->style.form))
 			return false;
 		if (option != NULL) {
@@ -77,7 +77,7 @@ static bool reply_matches(const struct request *r)
 static bool select_existing(struct request *r)
 {
 	return json_select(r) &&
-	       (r->count > 0 || !r->wants_first_only || json_refuse(r->x, ERR_JSON_NO_PATH));
+	       (r->count > 0 || !r->wants_first_only || refuse(r->x, ERR_JSON_NO_PATH));
 }
 
 /* Charges the comparisons, whose number grows with the square of the paths. */

@@ -188,7 +188,7 @@ static bool reply_index(const struct inspection *how, struct request *r, struct 
 	}
 	if (*work < 0) {
 		buf_clear(r->x->reply);
-		return json_refuse(r->x, "ERR the search needs too much work on this document");
+		return refuse(r->x, "ERR the search needs too much work on this document");
 	}
 	resp_write_int(r->x->reply, found);
 	return true;
@@ -201,6 +201,6 @@ void run_json_arrindex(struct exec *x)
 				     ERR_JSON_EXPECTED("array") } };
 	if ((x->argc <= 4 || exec_i64(x, 4, ERR_JSON_NOT_INT, &s.start)) &&
 	    (x->argc <= 5 || exec_i64(x, 5, ERR_JSON_NOT_INT, &s.stop)) &&
-	    (x->argc <= 6 || json_refuse_arity(x)) && json_read_value(x, 3, &s.wanted))
+	    (x->argc <= 6 || refuse_arity(x)) && json_read_value(x, 3, &s.wanted))
 		run_inspection(x, &s.how);
 }

@@ -61,7 +61,7 @@ void run_json_clear(struct exec *x)
 {
 	struct request r;
 	int64_t cleared = 0;
-	if ((x->argc > 3 && !json_refuse_arity(x)) || !json_begin(&r, x, 2) || !json_select(&r))
+	if ((x->argc > 3 && !refuse_arity(x)) || !json_begin(&r, x, 2) || !json_select(&r))
 		return;
 	json_keep_outermost(&r);
 	for (const struct match *m = r.matches; m < r.matches + r.count; m++) {

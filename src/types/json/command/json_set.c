@@ -26,7 +26,7 @@ static bool read_precision(struct exec *x, uint32_t i, struct write *w)
 	for (w->precision = JSON_BF16; !exec_arg_is(&x->argv[i], words[w->precision]);
 	     w->precision++) {
 		if (w->precision == JSON_FP64)
-			return json_refuse(x, "ERR invalid FPHA type");
+			return refuse(x, "ERR invalid FPHA type");
 	}
 	return true;
 }
@@ -34,8 +34,8 @@ static bool read_precision(struct exec *x, uint32_t i, struct write *w)
 static bool read_input_format(struct exec *x, uint32_t i)
 {
 	return exec_arg_is(&x->argv[i], "json") || exec_arg_is(&x->argv[i], "string") ||
-	       json_refuse(x, exec_arg_is(&x->argv[i], "bson") ? "ERR FORMAT BSON is not supported"
-							       : "ERR wrong format");
+	       refuse(x, exec_arg_is(&x->argv[i], "bson") ? "ERR FORMAT BSON is not supported"
+							  : "ERR wrong format");
 }
 
 static bool read_options(struct exec *x, struct write *w)
@@ -49,9 +49,9 @@ static bool read_options(struct exec *x, struct write *w)
 		else if (takes_condition && exec_arg_is(word, "xx"))
 			w->condition = IF_PRESENT;
 		else if (!is_precision && !exec_arg_is(word, "format"))
-			return json_refuse(x, ERR_SYNTAX);
+			return refuse(x, ERR_SYNTAX);
 		else if (++i == x->argc)
-			return json_refuse_arity(x);
+			return refuse_arity(x);
 		else if (!(is_precision ? read_precision(x, i, w) : read_input_format(x, i)))
 			return false;
 	}
@@ -303,7 +303,7 @@ static bool remember_places(struct request *r, const struct write *w, struct tri
 		fits = json_append_checked(r, places, &location->len, sizeof(size_t)) &&
 		       json_append_checked(r, places, location->ptr, location->len);
 	}
-	return fits || json_refuse(r->x, r->error);
+	return fits || refuse(r->x, r->error);
 }
 
 static void write_place(struct request *r, struct json_bytes steps, struct json_child child)
@@ -391,7 +391,7 @@ void run_json_mset(struct exec *x)
 	static struct scratch_buf place_memory;
 	const uint32_t count = x->argc / 3;
 	struct request r;
-	if (x->argc % 3 != 1 && !json_refuse_arity(x))
+	if (x->argc % 3 != 1 && !refuse_arity(x))
 		return;
 	struct triple *triples = scratch_take(&memory, count * sizeof(*triples));
 	struct buf *places = scratch_buffer(&place_memory);
@@ -399,7 +399,7 @@ void run_json_mset(struct exec *x)
 	for (uint32_t i = 0; i < count; i++) {
 		struct write w = { 0 };
 		triples[i] = (struct triple){ .args = &x->argv[1 + 3 * i] };
-		if (!prepare(&r, 1 + 3 * i, &w) || (w.error != NULL && !json_refuse(x, w.error)) ||
+		if (!prepare(&r, 1 + 3 * i, &w) || (w.error != NULL && !refuse(x, w.error)) ||
 		    !remember_places(&r, &w, &triples[i], places))
 			return;
 	}

@@ -19,7 +19,7 @@ bool json_read_form(struct exec *x, uint32_t i, enum reply_form refused, enum re
 			return true;
 		}
 	}
-	return json_refuse(x, "ERR wrong reply format");
+	return refuse(x, "ERR wrong reply format");
 }
 
 static bool is_formatted(const struct reply_style *style)
@@ -142,7 +142,7 @@ bool json_reply(struct exec *x, struct json_value v, const struct reply_style *s
 	const char *error = json_reply_refusal(x, v, style);
 	if (error != NULL) {
 		buf_clear(x->reply);
-		return json_refuse(x, error);
+		return refuse(x, error);
 	}
 	json_write_reply(x->reply, x->resp, v, style);
 	return true;

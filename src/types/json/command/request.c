@@ -9,12 +9,6 @@ enum {
 	UNCHECKED_BYTES_MAX = 64 << 10,
 };
 
-bool json_refuse_arity(struct exec *x)
-{
-	exec_errorf(x, "ERR wrong number of arguments for '%s' command", x->cmd->name);
-	return false;
-}
-
 static bool may_allocate(const struct exec *x, uint64_t bytes)
 {
 	return bytes <= UNCHECKED_BYTES_MAX || memory_allows_heap(x->sh, bytes);
@@ -76,7 +70,7 @@ bool json_open_key(struct request *r, uint32_t i)
 	json_look_up(r, i);
 	return !r->x->is_aborted &&
 	       (r->doc.entry == NULL || entry_type(r->doc.entry) == TYPE_JSON ||
-		json_refuse(r->x, "Existing key has wrong Redis type"));
+		refuse(r->x, "Existing key has wrong Redis type"));
 }
 
 void json_use_path(struct request *r, uint32_t i)
@@ -96,7 +90,7 @@ bool json_begin(struct request *r, struct exec *x, uint32_t path)
 bool json_select(struct request *r)
 {
 	if (r->doc.entry == NULL)
-		return json_refuse(r->x, ERR_JSON_NO_KEY);
+		return refuse(r->x, ERR_JSON_NO_KEY);
 	if (r->path.error != NULL) {
 		exec_errorf(r->x, "Error occurred at position %zu, %s", r->path.error_offset,
 			    r->path.error);
@@ -109,7 +103,7 @@ bool json_select(struct request *r)
 		r->error = "ERR the path or its pattern needs too much work on this document";
 	if (r->error != NULL) {
 		buf_clear(r->x->reply);
-		return json_refuse(r->x, r->error);
+		return refuse(r->x, r->error);
 	}
 	r->matches = (void *)r->memory->data;
 	for (size_t i = 0, at = 0; i < r->count; at += r->matches[i++].location.len)
@@ -121,7 +115,7 @@ bool json_read_value(struct exec *x, uint32_t i, struct json_parsed *ret)
 {
 	static struct scratch_buf memory;
 	if (!may_allocate(x, (uint64_t)JSON_PARSE_GROWTH * x->argv[i].len))
-		return json_refuse(x, ERR_OOM_NODE);
+		return refuse(x, ERR_OOM_NODE);
 	if (json_parse(arg_bytes(x, i), scratch_buffer(&memory), ret))
 		return true;
 	exec_errorf(x, "%s at line %zu column %zu", ret->error, ret->line, ret->column);
@@ -173,9 +167,9 @@ struct json_value json_current(const struct request *r, const struct match *m)
 bool json_may_add(struct request *r, uint64_t places, uint64_t bytes, uint64_t children)
 {
 	if (places * children > CHANGES_MAX)
-		return json_refuse(r->x, ERR_TOO_MANY_CHANGES);
+		return refuse(r->x, ERR_TOO_MANY_CHANGES);
 	if (places * bytes > JSON_BYTES_MAX)
-		return json_refuse(r->x, ERR_ELEMENT_TOO_LARGE);
+		return refuse(r->x, ERR_ELEMENT_TOO_LARGE);
 	return places * bytes <= UNCHECKED_BYTES_MAX || exec_may_store(r->x, places * bytes, 0);
 }
 
@@ -253,11 +247,11 @@ static bool check_matches(struct request *r, struct edit *e)
 		}
 		const char *error = e->check != NULL ? e->check(e, r, m) : NULL;
 		if (error != NULL)
-			return json_refuse(r->x, error);
+			return refuse(r->x, error);
 		places++;
 	}
 	if (places == 0 && r->path.is_legacy)
-		return json_refuse(r->x, e->none_error);
+		return refuse(r->x, e->none_error);
 	return json_may_add(r, places, e->bytes, e->children);
 }
 

@@ -64,7 +64,7 @@ void run_lrem(struct exec *x)
 	int64_t count;
 	struct list_edit ed;
 	struct list_place place;
-	if (!list_count_argument(x, 2, &count))
+	if (!read_signed_count(x, 2, &count))
 		return;
 	exec_key(x, 1, &k);
 	struct entry *e = exec_lookup_write(x, &k);
@@ -93,13 +93,12 @@ void run_lrem(struct exec *x)
 void run_ltrim(struct exec *x)
 {
 	struct key k;
+	struct entry *e;
 	int64_t start, end;
 	struct list_edit ed;
 	if (!exec_i64(x, 2, NULL, &start) || !exec_i64(x, 3, NULL, &end))
 		return;
-	exec_key(x, 1, &k);
-	struct entry *e = exec_lookup_write(x, &k);
-	if (!exec_is_type(x, e, TYPE_LIST))
+	if (!lookup_write(x, 1, TYPE_LIST, &k, &e))
 		return;
 	resp_write_ok(x->reply);
 	int64_t count = e ? (int64_t)list_count(e) : 0;

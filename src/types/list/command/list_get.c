@@ -49,25 +49,19 @@ bool list_reply(struct exec *x, struct list_place *place, uint64_t n, bool to_he
 
 void run_llen(struct exec *x)
 {
-	struct key k;
-	exec_key(x, 1, &k);
-	struct entry *e = exec_lookup(x, &k);
-	if (exec_is_type(x, e, TYPE_LIST))
+	struct entry *e;
+	if (lookup_read(x, 1, TYPE_LIST, &e))
 		resp_write_int(x->reply, e ? (int64_t)list_count(e) : 0);
 }
 
 void run_lindex(struct exec *x)
 {
-	struct key k;
+	struct entry *e;
 	int64_t index;
 	struct list_place place;
-	exec_key(x, 1, &k);
-	struct entry *e = exec_lookup(x, &k);
-	if (!e)
-		resp_write_nil(x->reply, x->resp);
-	if (!e || !exec_is_type(x, e, TYPE_LIST) || !exec_i64(x, 2, NULL, &index))
+	if (!lookup_read(x, 1, TYPE_LIST, &e) || (e && !exec_i64(x, 2, NULL, &index)))
 		return;
-	if (!list_seek(e, index, &place))
+	if (!e || !list_seek(e, index, &place))
 		resp_write_nil(x->reply, x->resp);
 	else
 		(void)list_reply(x, &place, 1, false);
@@ -75,14 +69,12 @@ void run_lindex(struct exec *x)
 
 void run_lrange(struct exec *x)
 {
-	struct key k;
+	struct entry *e;
 	int64_t start, end;
 	struct list_place place;
 	if (!exec_i64(x, 2, NULL, &start) || !exec_i64(x, 3, NULL, &end))
 		return;
-	exec_key(x, 1, &k);
-	struct entry *e = exec_lookup(x, &k);
-	if (!exec_is_type(x, e, TYPE_LIST))
+	if (!lookup_read(x, 1, TYPE_LIST, &e))
 		return;
 	int64_t count = e ? (int64_t)list_count(e) : 0;
 	if (!exec_clip_range(count, &start, &end)) {
@@ -100,23 +92,9 @@ struct lpos {
 	int64_t rank, count, max; /* count: -1 means one, without an array; max: comparisons */
 };
 
-bool list_count_argument(struct exec *x, uint32_t i, int64_t *ret)
-{
-	int64_t v;
-	if (!exec_i64(x, i, NULL, &v))
-		return false;
-	if (v == INT64_MIN) {
-		exec_errorf(x, "ERR value is out of range, value must between %lld and %lld",
-			    (long long)-INT64_MAX, (long long)INT64_MAX);
-		return false;
-	}
-	*ret = v;
-	return true;
-}
-
 static bool lpos_rank(struct exec *x, uint32_t i, int64_t *ret)
 {
-	if (!list_count_argument(x, i, ret))
+	if (!read_signed_count(x, i, ret))
 		return false;
 	if (*ret != 0)
 		return true;
@@ -177,12 +155,10 @@ static uint64_t find_matches(struct exec *x, const struct entry *e, const struct
 void run_lpos(struct exec *x)
 {
 	struct lpos o = { .rank = 1, .count = -1 };
-	struct key k;
+	struct entry *e;
 	if (!lpos_options(x, &o))
 		return;
-	exec_key(x, 1, &k);
-	struct entry *e = exec_lookup(x, &k);
-	if (!exec_is_type(x, e, TYPE_LIST))
+	if (!lookup_read(x, 1, TYPE_LIST, &e))
 		return;
 	size_t at = x->reply->len;
 	uint64_t found = e ? find_matches(x, e, &o) : 0;

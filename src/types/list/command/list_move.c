@@ -1,7 +1,6 @@
-/* Commands that take from one list and may give to another: LMOVE, RPOPLPUSH, LMPOP, and BLMOVE,
- * BRPOPLPUSH, BLMPOP, which wait for an element. */
+/* Commands that take from one list and give to another: LMOVE, RPOPLPUSH, and BLMOVE, BRPOPLPUSH,
+ * which wait for an element. */
 #include "bulkhead/base/mem.h"
-#include "bulkhead/base/num.h"
 #include "bulkhead/command/may_pop.h"
 #include "bulkhead/resp/writer.h"
 #include "exec/handlers.h"
@@ -10,15 +9,8 @@
 /* LEFT or RIGHT; answers a syntax error and returns false. */
 static bool list_end_argument(struct exec *x, uint32_t i, bool *ret_is_head)
 {
-	if (exec_arg_is(&x->argv[i], "left"))
-		*ret_is_head = true;
-	else if (exec_arg_is(&x->argv[i], "right"))
-		*ret_is_head = false;
-	else {
-		exec_error(x, ERR_SYNTAX);
-		return false;
-	}
-	return true;
+	*ret_is_head = exec_arg_is(&x->argv[i], "left");
+	return *ret_is_head || exec_arg_is(&x->argv[i], "right") || refuse(x, ERR_SYNTAX);
 }
 
 /* A list's end moves to its other end, or stays where it is. */
@@ -125,99 +117,4 @@ void run_brpoplpush(struct exec *x)
 	uint64_t timeout_ms;
 	if (exec_timeout(x, 3, &timeout_ms))
 		move(x, false, true, &timeout_ms);
-}
-
-/* ---- LMPOP, BLMPOP ---- */
-
-/* What follows the keys; `end` is the argument behind the last one. */
-static bool lmpop_options(struct exec *x, uint64_t end, bool *ret_is_head, int64_t *ret_count)
-{
-	int64_t count = -1;
-	if (end >= x->argc) {
-		exec_error(x, ERR_SYNTAX);
-		return false;
-	}
-	if (!list_end_argument(x, (uint32_t)end, ret_is_head))
-		return false;
-	for (uint32_t i = (uint32_t)end + 1; i < x->argc; i += 2) {
-		if (count != -1 || i + 1 == x->argc || !exec_arg_is(&x->argv[i], "count")) {
-			exec_error(x, ERR_SYNTAX);
-			return false;
-		}
-		if (!exec_i64_within(x, i + 1, 1, INT64_MAX, "ERR count should be greater than 0",
-				     &count))
-			return false;
-	}
-	*ret_count = count == -1 ? 1 : count;
-	return true;
-}
-
-/* Its shard gives the whole reply. */
-static void pop_foreign(struct exec *x, const struct key *k, bool at_head, int64_t count)
-{
-	char digits[NUM_I64_MAX];
-	size_t n = num_format_i64(digits, count);
-	const struct arg argv[] = {
-		arg_of_text("lmpop"), arg_of_text("1"),
-		exec_key_arg(k),      arg_of_text(at_head ? "left" : "right"),
-		arg_of_text("count"), { (const uint8_t *)digits, (uint32_t)n }
-	};
-	(void)exec_ship(x, k, COMMAND_lmpop, 6, argv, x->reply);
-}
-
-/* From the first list among `n` keys that has elements. False: none has. */
-static bool pop_any(struct exec *x, uint32_t first, uint32_t n, bool at_head, int64_t count)
-{
-	for (uint32_t i = first; i < first + n; i++) {
-		struct key k;
-		exec_key(x, i, &k);
-		struct entry *e = exec_lookup_write(x, &k);
-		if (!exec_is_type(x, e, TYPE_LIST))
-			return true;
-		if (e && !exec_may_pop(x, &k))
-			continue;
-		if (e && !exec_is_own(x, &k)) {
-			pop_foreign(x, &k, at_head, count);
-			return true;
-		}
-		if (e) {
-			resp_write_array_head(x->reply, 2);
-			resp_write_bulk(x->reply, k.ptr, k.len);
-			(void)list_pop(x, &k, e, at_head, (uint64_t)count);
-			return true;
-		}
-	}
-	return false;
-}
-
-/* The number of keys is argument `at`, and the keys follow. */
-static bool lmpop_arguments(struct exec *x, uint32_t at, uint32_t *ret_n, bool *ret_is_head,
-			    int64_t *ret_count)
-{
-	int64_t n;
-	if (!exec_i64_within(x, at, 1, INT64_MAX, "ERR numkeys should be greater than 0", &n) ||
-	    !lmpop_options(x, at + 1 + (uint64_t)n, ret_is_head, ret_count))
-		return false;
-	*ret_n = (uint32_t)n;
-	return true;
-}
-
-void run_lmpop(struct exec *x)
-{
-	uint32_t n;
-	int64_t count;
-	bool at_head;
-	if (lmpop_arguments(x, 1, &n, &at_head, &count) && !pop_any(x, 2, n, at_head, count))
-		resp_write_nil_array(x->reply, x->resp);
-}
-
-void run_blmpop(struct exec *x)
-{
-	uint32_t n;
-	int64_t count;
-	uint64_t timeout_ms;
-	bool at_head;
-	if (lmpop_arguments(x, 2, &n, &at_head, &count) && exec_timeout(x, 1, &timeout_ms) &&
-	    !pop_any(x, 3, n, at_head, count) && !exec_wait(x, AWAIT_LIST, 3, n, 1, timeout_ms))
-		resp_write_nil_array(x->reply, x->resp);
 }

@@ -1,5 +1,5 @@
-/* Commands at the ends of lists: LPUSH, RPUSH, LPUSHX, RPUSHX, LPOP, RPOP. */
-#include "bulkhead/command/may_pop.h"
+/* Commands that push to the ends of lists, or pop from them. */
+#include "bulkhead/base/num.h"
 #include "bulkhead/resp/writer.h"
 #include "exec/handlers.h"
 #include "types/list/command/list_common.h"
@@ -9,11 +9,10 @@
 static void push(struct exec *x, bool at_head, bool only_if_there)
 {
 	struct key k;
+	struct entry *e;
 	struct list_edit ed;
 	uint64_t bytes = 0;
-	exec_key(x, 1, &k);
-	struct entry *e = exec_lookup_write(x, &k);
-	if (!exec_is_type(x, e, TYPE_LIST))
+	if (!lookup_write(x, 1, TYPE_LIST, &k, &e))
 		return;
 	if (!e && only_if_there) {
 		resp_write_int(x->reply, 0);
@@ -54,63 +53,52 @@ void run_rpushx(struct exec *x)
 
 /* ---- popping ---- */
 
-bool list_pop(struct exec *x, const struct key *k, struct entry *e, bool at_head, uint64_t n)
-{
-	struct list_edit ed;
-	struct list_place place;
-	uint64_t count = list_count(e);
-	if (n > count)
-		n = count;
-	resp_write_array_head(x->reply, n);
-	if (!list_seek(e, at_head ? 0 : -1, &place))
-		return true;
-	if (!list_reply(x, &place, n, !at_head))
-		return false;
-	list_notify_pop(x, k, at_head);
-	mut_list_open(&ed, x->sh, x->db, k, e);
-	mut_list_remove(&ed, at_head ? 0 : count - n, n);
-	(void)mut_list_close(&ed, LIST_FIT_HALF);
-	return true;
-}
-
-/* The element at one end, removed and answered by itself. */
-static void list_pop_one(struct exec *x, const struct key *k, struct entry *e, bool at_head)
+/* Answers n > 0 elements at one end, which are there, without a head, and removes them. */
+static void take(struct exec *x, const struct key *k, struct entry *e, bool at_head, uint64_t n)
 {
 	struct list_edit ed;
 	struct list_place place;
 	(void)list_seek(e, at_head ? 0 : -1, &place);
-	if (!list_reply(x, &place, 1, false))
+	if (!list_reply(x, &place, n, !at_head))
 		return;
 	list_notify_pop(x, k, at_head);
 	mut_list_open(&ed, x->sh, x->db, k, e);
-	mut_list_remove(&ed, place.index, 1);
+	mut_list_remove(&ed, at_head ? 0 : ed.count - n, n);
 	(void)mut_list_close(&ed, LIST_FIT_HALF);
+}
+
+/* The same for up to n > 0 elements, as an array. */
+static void take_array(struct exec *x, const struct key *k, struct entry *e, bool at_head,
+		       uint64_t n)
+{
+	n = num_min(n, list_count(e));
+	resp_write_array_head(x->reply, n);
+	take(x, k, e, at_head, n);
 }
 
 static void pop(struct exec *x, bool at_head)
 {
 	struct key k;
+	struct entry *e;
 	int64_t n = -1;
 	if (x->argc > 3) {
-		exec_errorf(x, "ERR wrong number of arguments for '%s' command", x->cmd->name);
+		(void)refuse_arity(x);
 		return;
 	}
 	if (x->argc == 3 && !exec_i64_within(x, 2, 0, INT64_MAX, ERR_NOT_POSITIVE, &n))
 		return;
-	exec_key(x, 1, &k);
-	struct entry *e = exec_lookup_write(x, &k);
-	if (!exec_is_type(x, e, TYPE_LIST))
+	if (!lookup_write(x, 1, TYPE_LIST, &k, &e))
 		return;
 	if (!e && n >= 0)
 		resp_write_nil_array(x->reply, x->resp);
 	else if (!e)
 		resp_write_nil(x->reply, x->resp);
 	else if (n > 0)
-		(void)list_pop(x, &k, e, at_head, (uint64_t)n);
+		take_array(x, &k, e, at_head, (uint64_t)n);
 	else if (n == 0)
 		resp_write_array_head(x->reply, 0);
 	else
-		list_pop_one(x, &k, e, at_head);
+		take(x, &k, e, at_head, 1);
 }
 
 void run_lpop(struct exec *x)
@@ -125,37 +113,28 @@ void run_rpop(struct exec *x)
 
 /* ---- BLPOP, BRPOP ---- */
 
-static void reply_key(struct exec *x, const struct key *k)
-{
-	resp_write_array_head(x->reply, 2);
-	resp_write_bulk(x->reply, k->ptr, k->len);
-}
-
 static void pop_or_wait(struct exec *x, bool at_head)
 {
+	struct key k;
+	struct entry *e;
 	uint64_t timeout_ms;
-	uint32_t end = x->argc - 1;
-	if (!exec_timeout(x, end, &timeout_ms))
+	uint32_t keys = x->argc - 2;
+	if (!exec_timeout(x, x->argc - 1, &timeout_ms) ||
+	    !lookup_poppable(x, 1, keys, TYPE_LIST, &k, &e))
 		return;
-	for (uint32_t i = 1; i < end; i++) {
-		struct key k;
-		exec_key(x, i, &k);
-		struct entry *e = exec_lookup_write(x, &k);
-		if (!exec_is_type(x, e, TYPE_LIST))
-			return;
-		if (!e || !exec_may_pop(x, &k))
-			continue;
-		reply_key(x, &k);
-		if (exec_is_own(x, &k)) {
-			list_pop_one(x, &k, e, at_head);
-			return;
-		}
-		const struct arg pop[] = { arg_of_text(at_head ? "lpop" : "rpop"), x->argv[i] };
-		(void)exec_ship(x, &k, at_head ? COMMAND_lpop : COMMAND_rpop, 2, pop, x->reply);
+	if (e == NULL) {
+		if (!exec_wait(x, AWAIT_LIST, 1, keys, 1, timeout_ms))
+			resp_write_nil_array(x->reply, x->resp);
 		return;
 	}
-	if (!exec_wait(x, AWAIT_LIST, 1, end - 1, 1, timeout_ms))
-		resp_write_nil_array(x->reply, x->resp);
+	resp_write_array_head(x->reply, 2);
+	resp_write_bulk(x->reply, k.ptr, k.len);
+	if (exec_is_own(x, &k)) {
+		take(x, &k, e, at_head, 1);
+		return;
+	}
+	const struct arg pop[] = { arg_of_text(at_head ? "lpop" : "rpop"), exec_key_arg(&k) };
+	(void)exec_ship(x, &k, at_head ? COMMAND_lpop : COMMAND_rpop, 2, pop, x->reply);
 }
 
 void run_blpop(struct exec *x)
@@ -166,4 +145,26 @@ void run_blpop(struct exec *x)
 void run_brpop(struct exec *x)
 {
 	pop_or_wait(x, false);
+}
+
+/* ---- LMPOP, BLMPOP ---- */
+
+static const struct mpop lmpop = {
+	.type = TYPE_LIST,
+	.awaited = AWAIT_LIST,
+	.command = COMMAND_lmpop,
+	.name = "lmpop",
+	.head = "left",
+	.tail = "right",
+	.pop = take_array,
+};
+
+void run_lmpop(struct exec *x)
+{
+	mpop_run(x, &lmpop, false);
+}
+
+void run_blmpop(struct exec *x)
+{
+	mpop_run(x, &lmpop, true);
 }

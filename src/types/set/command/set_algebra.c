@@ -30,10 +30,7 @@ static bool sources_init(struct sources *s, struct exec *x, uint32_t first, uint
 	*s = (struct sources){ .x = x, .n = n };
 	s->sets = mem_calloc(n, sizeof(struct entry *));
 	for (uint32_t i = 0; i < n; i++) {
-		struct key k;
-		exec_key(x, first + i, &k);
-		s->sets[i] = exec_lookup(x, &k);
-		if (exec_is_type(x, s->sets[i], TYPE_SET))
+		if (lookup_read(x, first + i, TYPE_SET, &s->sets[i]))
 			continue;
 		mem_free(s->sets);
 		return false;
@@ -269,12 +266,8 @@ static bool read_limit(struct exec *x, uint32_t i, uint64_t *ret)
 			exec_error(x, ERR_SYNTAX);
 			return false;
 		}
-		if (!exec_i64(x, i + 1, "ERR LIMIT can't be negative", &limit))
+		if (!exec_i64_within(x, i + 1, 0, INT64_MAX, "ERR LIMIT can't be negative", &limit))
 			return false;
-		if (limit < 0) {
-			exec_error(x, "ERR LIMIT can't be negative");
-			return false;
-		}
 	}
 	*ret = (uint64_t)limit;
 	return true;
@@ -285,12 +278,8 @@ void run_sintercard(struct exec *x)
 	int64_t n;
 	struct sources s;
 	struct output out = { .x = x, .reply = { .x = x }, .only_counts = true };
-	if (!exec_i64(x, 1, "ERR numkeys should be greater than 0", &n))
+	if (!exec_i64_within(x, 1, 1, INT64_MAX, "ERR numkeys should be greater than 0", &n))
 		return;
-	if (n < 1) {
-		exec_error(x, "ERR numkeys should be greater than 0");
-		return;
-	}
 	if (n > x->argc - 2) {
 		exec_error(x, "ERR Number of keys can't be greater than number of args");
 		return;

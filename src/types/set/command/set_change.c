@@ -6,11 +6,10 @@
 void run_sadd(struct exec *x)
 {
 	struct key k;
+	struct entry *e;
 	struct set_edit ed;
 	int64_t added = 0;
-	exec_key(x, 1, &k);
-	struct entry *e = exec_lookup_write(x, &k);
-	if (!exec_is_type(x, e, TYPE_SET))
+	if (!lookup_write(x, 1, TYPE_SET, &k, &e))
 		return;
 	mut_set_open(&ed, x->sh, x->db, &k, e);
 	mut_set_expect(&ed, x->argc - 2);
@@ -29,11 +28,10 @@ void run_sadd(struct exec *x)
 void run_srem(struct exec *x)
 {
 	struct key k;
+	struct entry *e;
 	struct set_edit ed;
 	int64_t removed = 0;
-	exec_key(x, 1, &k);
-	struct entry *e = exec_lookup_write(x, &k);
-	if (!exec_is_type(x, e, TYPE_SET))
+	if (!lookup_write(x, 1, TYPE_SET, &k, &e))
 		return;
 	mut_set_open(&ed, x->sh, x->db, &k, e);
 	for (uint32_t i = 2; i < x->argc; i++) {
@@ -108,16 +106,11 @@ static void pop_some(struct exec *x, const struct key *k, struct entry *e, uint6
 static void pop_with_count(struct exec *x)
 {
 	struct key k;
+	struct entry *e;
 	int64_t n;
-	if (!exec_i64(x, 2, "ERR value is out of range, must be positive", &n))
+	if (!exec_i64_within(x, 2, 0, INT64_MAX, ERR_NOT_POSITIVE, &n))
 		return;
-	if (n < 0) {
-		exec_error(x, "ERR value is out of range, must be positive");
-		return;
-	}
-	exec_key(x, 1, &k);
-	struct entry *e = exec_lookup_write(x, &k);
-	if (!exec_is_type(x, e, TYPE_SET))
+	if (!lookup_write(x, 1, TYPE_SET, &k, &e))
 		return;
 	if (!e || n == 0) {
 		resp_write_set_head(x->reply, x->resp, 0);
@@ -132,6 +125,7 @@ static void pop_with_count(struct exec *x)
 void run_spop(struct exec *x)
 {
 	struct key k;
+	struct entry *e;
 	if (x->argc == 3) {
 		pop_with_count(x);
 		return;
@@ -140,9 +134,7 @@ void run_spop(struct exec *x)
 		exec_error(x, ERR_SYNTAX);
 		return;
 	}
-	exec_key(x, 1, &k);
-	struct entry *e = exec_lookup_write(x, &k);
-	if (!exec_is_type(x, e, TYPE_SET))
+	if (!lookup_write(x, 1, TYPE_SET, &k, &e))
 		return;
 	if (e)
 		pop_some(x, &k, e, 1);

@@ -3,7 +3,7 @@
 #define BULKHEAD_TYPES_SET_COMMAND_SET_COMMON_H
 
 #include "bulkhead/resp/writer.h"
-#include "exec/exec-local.h"
+#include "types/common/command/handler.h"
 #include "types/set/store/mutate_set.h"
 
 /* Members as bulk strings of the reply. Begins as all zeros but `x`. */

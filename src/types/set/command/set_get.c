@@ -1,10 +1,6 @@
 /* Commands that read one set. */
-#include <inttypes.h>
-#include <string.h>
 #include <sys/param.h>
 
-#include "bulkhead/base/mem.h"
-#include "bulkhead/base/rand.h"
 #include "exec/handlers.h"
 #include "types/set/command/set_common.h"
 #include "util/collection_scan.h"
@@ -31,19 +27,10 @@ bool set_reply_member(struct set_member *m, void *arg)
 	return !r->is_refused;
 }
 
-/* The set at argument 1, or NULL; false: it is something else. */
-static bool lookup(struct exec *x, struct entry **ret)
-{
-	struct key k;
-	exec_key(x, 1, &k);
-	*ret = exec_lookup(x, &k);
-	return exec_is_type(x, *ret, TYPE_SET);
-}
-
 void run_sismember(struct exec *x)
 {
 	struct entry *e;
-	if (!lookup(x, &e))
+	if (!lookup_read(x, 1, TYPE_SET, &e))
 		return;
 	struct set_member m = set_arg_member(x, 2);
 	resp_write_int(x->reply, e && set_holds(e, &m));
@@ -52,7 +39,7 @@ void run_sismember(struct exec *x)
 void run_smismember(struct exec *x)
 {
 	struct entry *e;
-	if (!lookup(x, &e))
+	if (!lookup_read(x, 1, TYPE_SET, &e))
 		return;
 	resp_write_array_head(x->reply, x->argc - 2);
 	for (uint32_t i = 2; i < x->argc; i++) {
@@ -64,7 +51,7 @@ void run_smismember(struct exec *x)
 void run_scard(struct exec *x)
 {
 	struct entry *e;
-	if (lookup(x, &e))
+	if (lookup_read(x, 1, TYPE_SET, &e))
 		resp_write_int(x->reply, e ? (int64_t)set_count(e) : 0);
 }
 
@@ -72,7 +59,7 @@ void run_smembers(struct exec *x)
 {
 	struct entry *e;
 	struct set_reply r = { .x = x };
-	if (!lookup(x, &e))
+	if (!lookup_read(x, 1, TYPE_SET, &e))
 		return;
 	resp_write_set_head(x->reply, x->resp, e ? set_count(e) : 0);
 	if (e)
@@ -80,19 +67,6 @@ void run_smembers(struct exec *x)
 }
 
 /* ---- SRANDMEMBER ---- */
-
-/* The shard's generator, for many draws. */
-static struct rng rng_begin(const struct exec *x)
-{
-	struct rng rng;
-	memcpy(&rng, x->sh->rng_state, sizeof(rng));
-	return rng;
-}
-
-static void rng_end(struct exec *x, const struct rng *rng)
-{
-	memcpy(x->sh->rng_state, rng, sizeof(*rng));
-}
 
 /* Draws with replacement. */
 static void reply_draws(struct exec *x, const struct entry *e, uint64_t n)
@@ -121,9 +95,9 @@ static bool choose(struct set_member *m, void *arg)
 
 static void reply_choice(struct exec *x, const struct entry *e, uint64_t n, uint64_t count)
 {
-	struct choice c = { .reply = { .x = x }, .draw = { rng_begin(x), n, count } };
+	struct choice c = { .reply = { .x = x }, .draw = { draws_begin(x), n, count } };
 	(void)set_each(e, choose, &c);
-	rng_end(x, &c.draw.rng);
+	draws_end(x, &c.draw.rng);
 }
 
 /* Few of many: draws, and again if it was drawn before. Only in tables, where a member keeps its
@@ -132,22 +106,16 @@ static void reply_few(struct exec *x, const struct entry *e, uint64_t n)
 {
 	char digits[NUM_I64_MAX];
 	struct set_reply r = { .x = x };
-	uint64_t slots = 8;
-	while (slots < 2 * n)
-		slots *= 2;
-	const uint8_t **seen = mem_calloc(slots, sizeof(*seen));
+	struct drawn seen;
+	drawn_init(&seen, n);
 	for (bool goes_on = true; n > 0 && goes_on;) {
 		struct set_member m = set_random(x->sh, e, digits);
-		uint64_t at = ((uintptr_t)m.bytes >> 4) * 0x9e3779b97f4a7c15ull >> 32 & (slots - 1);
-		while (seen[at] != NULL && seen[at] != m.bytes)
-			at = (at + 1) & (slots - 1);
-		if (seen[at] != NULL)
+		if (!drawn_add(&seen, (uintptr_t)m.bytes))
 			continue;
-		seen[at] = m.bytes;
 		n--;
 		goes_on = set_reply_member(&m, &r);
 	}
-	mem_free(seen);
+	drawn_fini(&seen);
 }
 
 static void reply_several(struct exec *x, const struct entry *e, uint64_t n)
@@ -171,16 +139,7 @@ static void random_with_count(struct exec *x)
 {
 	struct entry *e;
 	int64_t n;
-	if (!exec_i64(x, 2, NULL, &n))
-		return;
-	if (n == INT64_MIN) {
-		exec_errorf(x,
-			    "ERR value is out of range, value must between %" PRId64
-			    " and %" PRId64,
-			    -INT64_MAX, INT64_MAX);
-		return;
-	}
-	if (!lookup(x, &e))
+	if (!read_signed_count(x, 2, &n) || !lookup_read(x, 1, TYPE_SET, &e))
 		return;
 	if (!e || n == 0)
 		resp_write_array_head(x->reply, 0);
@@ -203,7 +162,7 @@ void run_srandmember(struct exec *x)
 		exec_error(x, ERR_SYNTAX);
 		return;
 	}
-	if (!lookup(x, &e))
+	if (!lookup_read(x, 1, TYPE_SET, &e))
 		return;
 	if (!e) {
 		resp_write_nil(x->reply, x->resp);
@@ -232,6 +191,6 @@ void run_sscan(struct exec *x)
 {
 	struct entry *e;
 	uint64_t cursor;
-	if (exec_cursor(x, 2, &cursor) && lookup(x, &e))
+	if (exec_cursor(x, 2, &cursor) && lookup_read(x, 1, TYPE_SET, &e))
 		collection_scan(x, e, cursor, scan_step, NULL);
 }

@@ -46,25 +46,9 @@ static bool read_strategy(struct exec *x, uint32_t *i, bool by_id, struct option
 	o->trim.by_id = by_id;
 	if (by_id)
 		return exec_stream_id(x, *i, false, &o->trim.min);
-	if (!exec_i64(x, *i, NULL, &o->length))
+	if (!read_at_least(x, *i, 0, "ERR The MAXLEN argument must be >= 0.", &o->length))
 		return false;
-	if (o->length < 0) {
-		exec_error(x, "ERR The MAXLEN argument must be >= 0.");
-		return false;
-	}
 	o->trim.length = (uint64_t)o->length;
-	return true;
-}
-
-static bool read_limit(struct exec *x, uint32_t i, struct options *o)
-{
-	if (!exec_i64(x, i, NULL, &o->limit))
-		return false;
-	if (o->limit < 0) {
-		exec_error(x, "ERR The LIMIT argument must be >= 0.");
-		return false;
-	}
-	o->has_limit = true;
 	return true;
 }
 
@@ -132,7 +116,9 @@ static bool read_options(struct exec *x, bool is_add, struct options *o)
 		} else if (has_more && exec_arg_is(a, "minid")) {
 			is_good = read_strategy(x, &i, true, o);
 		} else if (has_more && exec_arg_is(a, "limit")) {
-			is_good = read_limit(x, ++i, o);
+			o->has_limit = true;
+			is_good = read_at_least(x, ++i, 0, "ERR The LIMIT argument must be >= 0.",
+						&o->limit);
 		} else if (stream_arg_references(a, &o->references)) {
 			continue;
 		} else if (is_add && stream_idempotency_option(x, &i, &o->idempotency)) {
@@ -217,15 +203,12 @@ static void add(struct exec *x, struct options *o)
 	struct stream_id id;
 	struct stream_fields fields;
 	struct stream_edit ed;
-	exec_key(x, 1, &k);
-	struct entry *e = exec_lookup_write(x, &k);
-	if (!exec_is_type(x, e, TYPE_STREAM))
+	if (!stream_open(x, 1, NULL, &k, &ed))
 		return;
-	if (!e && o->only_if_there) {
+	if (!ed.entry && o->only_if_there) {
 		resp_write_nil(x->reply, x->resp);
 		return;
 	}
-	mut_stream_open(&ed, x->sh, x->db, &k, e);
 	if (is_idempotent) {
 		stream_idempotency_digest(x, o->id_at + 1, &o->idempotency);
 		if (!o->has_id && stream_reply_duplicate(x, &ed, &o->idempotency))
@@ -269,14 +252,9 @@ void run_xtrim(struct exec *x)
 	struct options o = { 0 };
 	struct key k;
 	struct stream_edit ed;
-	if (!read_options(x, false, &o))
-		return;
-	exec_key(x, 1, &k);
-	struct entry *e = exec_lookup_write(x, &k);
-	if (!exec_is_type(x, e, TYPE_STREAM))
-		return;
-	mut_stream_open(&ed, x->sh, x->db, &k, e);
-	resp_write_int(x->reply, e ? (int64_t)stream_trim(x, &ed, &o.trim, o.references) : 0);
+	if (read_options(x, false, &o) && stream_open(x, 1, NULL, &k, &ed))
+		resp_write_int(x->reply,
+			       ed.entry ? (int64_t)stream_trim(x, &ed, &o.trim, o.references) : 0);
 }
 
 void run_xdel(struct exec *x)
@@ -285,19 +263,16 @@ void run_xdel(struct exec *x)
 	struct stream_id id;
 	struct stream_edit ed;
 	int64_t removed = 0;
-	exec_key(x, 1, &k);
-	struct entry *e = exec_lookup_write(x, &k);
-	if (!exec_is_type(x, e, TYPE_STREAM))
+	if (!stream_open(x, 1, NULL, &k, &ed))
 		return;
-	for (uint32_t i = 2; e && i < x->argc; i++) {
+	for (uint32_t i = 2; ed.entry && i < x->argc; i++) {
 		if (!exec_stream_id(x, i, false, &id))
 			return;
 	}
-	mut_stream_open(&ed, x->sh, x->db, &k, e);
 	for (uint32_t i = 2; i < x->argc; i++) {
 		if (!stream_arg_id(&x->argv[i], 0, NULL, &id))
 			continue;
-		removed += e && mut_stream_remove(&ed, id);
+		removed += mut_stream_remove(&ed, id);
 	}
 	if (removed > 0)
 		exec_notify(x, &k, NOTIFY_STREAM, "xdel");
@@ -316,12 +291,9 @@ static bool read_set_id(struct exec *x, struct set_id *o)
 	for (uint32_t i = 3; i < x->argc; i += 2) {
 		bool has_more = i + 1 < x->argc;
 		if (has_more && exec_arg_is(&x->argv[i], "entriesadded")) {
-			if (!exec_i64(x, i + 1, NULL, &o->added))
+			if (!read_at_least(x, i + 1, 0, "ERR entries_added must be positive",
+					   &o->added))
 				return false;
-			if (o->added < 0) {
-				exec_error(x, "ERR entries_added must be positive");
-				return false;
-			}
 		} else if (has_more && exec_arg_is(&x->argv[i], "maxdeletedid")) {
 			if (!exec_stream_id(x, i + 1, false, &o->max_deleted))
 				return false;
@@ -359,17 +331,8 @@ void run_xsetid(struct exec *x)
 	struct set_id o = { .added = -1 };
 	struct key k;
 	struct stream_edit ed;
-	if (!read_set_id(x, &o))
+	if (!read_set_id(x, &o) || !stream_open(x, 1, ERR_NO_KEY, &k, &ed))
 		return;
-	exec_key(x, 1, &k);
-	struct entry *e = exec_lookup_write(x, &k);
-	if (!e) {
-		exec_error(x, ERR_NO_KEY);
-		return;
-	}
-	if (!exec_is_type(x, e, TYPE_STREAM))
-		return;
-	mut_stream_open(&ed, x->sh, x->db, &k, e);
 	const struct stream *s = ed.stream;
 	const char *refusal = refuse_set_id(s, &o);
 	if (refusal) {

@@ -122,6 +122,18 @@ void exec_error_subcommand(struct exec *x, const char *container)
 		    ARG_TEXT(&x->argv[1]), container);
 }
 
+/* ---- looking up ---- */
+
+bool stream_open(struct exec *x, uint32_t i, const char *absent, struct key *k,
+		 struct stream_edit *ed)
+{
+	struct entry *e;
+	if (!lookup_write(x, i, TYPE_STREAM, k, &e))
+		return false;
+	mut_stream_open(ed, x->sh, x->db, k, e);
+	return e || !absent || refuse(x, absent);
+}
+
 /* ---- replies ---- */
 
 /* Writes the digits in front of `end`; returns where they begin. */

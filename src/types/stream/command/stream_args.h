@@ -2,7 +2,7 @@
 #ifndef BULKHEAD_TYPES_STREAM_COMMAND_STREAM_ARGS_H
 #define BULKHEAD_TYPES_STREAM_COMMAND_STREAM_ARGS_H
 
-#include "exec/exec-local.h"
+#include "types/common/command/handler.h"
 #include "types/stream/store/stream_idmp.h"
 
 #define ERR_NO_GROUP "NOGROUP No such key '%.*s' or consumer group '%.*s'"
@@ -30,6 +30,11 @@ static inline struct stream_name stream_consumer_name(const struct stream_consum
 {
 	return (struct stream_name){ c->name, c->name_len };
 }
+
+/* Opens the key in argument i for writing. Unless `absent` is NULL, that is the error if there is
+ * no such key. */
+bool stream_open(struct exec *x, uint32_t i, const char *absent, struct key *k,
+		 struct stream_edit *ed);
 
 /* "ERR unknown subcommand or wrong number of arguments …" */
 void exec_error_subcommand(struct exec *x, const char *container);

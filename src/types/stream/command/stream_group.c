@@ -21,12 +21,10 @@ static bool read_options(struct exec *x, bool is_create, struct group_options *o
 		if (is_create && exec_arg_is(&x->argv[i], "mkstream")) {
 			o->makes_stream = true;
 		} else if (exec_arg_is(&x->argv[i], "entriesread") && i + 1 < x->argc) {
-			if (!exec_i64(x, ++i, NULL, &o->entries_read))
+			if (!read_at_least(x, ++i, STREAM_READ_UNKNOWN,
+					   "ERR value for ENTRIESREAD must be positive or -1",
+					   &o->entries_read))
 				return false;
-			if (o->entries_read < STREAM_READ_UNKNOWN) {
-				exec_error(x, "ERR value for ENTRIESREAD must be positive or -1");
-				return false;
-			}
 		} else {
 			exec_error_subcommand(x, "XGROUP");
 			return false;
@@ -38,18 +36,12 @@ static bool read_options(struct exec *x, bool is_create, struct group_options *o
 /* The key at argument 2 and the group at 3. The key must be there, unless it is to be made. */
 static bool find_group(struct exec *x, struct group_options *o)
 {
-	exec_key(x, 2, &o->key);
-	struct entry *e = exec_lookup_write(x, &o->key);
-	if (!exec_is_type(x, e, TYPE_STREAM))
+	const char *absent = "ERR The XGROUP subcommand requires the key to exist. Note that for "
+			     "CREATE you may want to use the MKSTREAM option to create an empty "
+			     "stream automatically.";
+	if (!stream_open(x, 2, o->makes_stream ? NULL : absent, &o->key, &o->ed))
 		return false;
-	if (!e && !o->makes_stream) {
-		exec_error(x, "ERR The XGROUP subcommand requires the key to exist. Note that for "
-			      "CREATE you may want to use the MKSTREAM option to create an empty "
-			      "stream automatically.");
-		return false;
-	}
-	mut_stream_open(&o->ed, x->sh, x->db, &o->key, e);
-	if (e)
+	if (o->ed.entry)
 		o->group = stream_group_find(o->ed.stream, stream_arg_name(&x->argv[3]));
 	return true;
 }

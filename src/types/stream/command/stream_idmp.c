@@ -63,19 +63,6 @@ bool stream_reply_duplicate(struct exec *x, struct stream_edit *ed, const struct
 
 /* ---- XCFGSET, XIDMPRECORD ---- */
 
-/* The stream at argument 1, which must exist. */
-static bool open_stream(struct exec *x, struct key *k, struct stream_edit *ed)
-{
-	exec_key(x, 1, k);
-	struct entry *e = exec_lookup_write(x, k);
-	if (!e)
-		exec_error(x, ERR_NO_KEY);
-	if (!e || !exec_is_type(x, e, TYPE_STREAM))
-		return false;
-	mut_stream_open(ed, x->sh, x->db, k, e);
-	return true;
-}
-
 /* Argument i as a limit, into *value, which is 0 unless the option was given before. */
 static void read_limit(struct exec *x, uint32_t i, bool is_duration, uint64_t *value)
 {
@@ -109,7 +96,7 @@ static void restore_record(struct exec *x)
 	struct stream_idmp_record r;
 	struct stream_edit ed;
 	struct key k;
-	if (!read_record(x, 3, &r) || !open_stream(x, &k, &ed))
+	if (!read_record(x, 3, &r) || !stream_open(x, 1, ERR_NO_KEY, &k, &ed))
 		return;
 	mut_idmp_add(&ed, &r);
 	resp_write_ok(x->reply);
@@ -125,7 +112,7 @@ void run_xcfgset(struct exec *x)
 		restore_record(x);
 		return;
 	}
-	if (!open_stream(x, &k, &ed))
+	if (!stream_open(x, 1, ERR_NO_KEY, &k, &ed))
 		return;
 	if (x->argc == 2)
 		exec_error(x, "ERR At least one parameter must be specified");
@@ -156,7 +143,7 @@ void run_xidmprecord(struct exec *x)
 	struct stream_entry unused;
 	struct stream_edit ed;
 	struct key k;
-	if (!read_record(x, 2, &r) || !open_stream(x, &k, &ed))
+	if (!read_record(x, 2, &r) || !stream_open(x, 1, ERR_NO_KEY, &k, &ed))
 		return;
 	const bool exists = find_live(x, ed.stream, &r, &old);
 	const bool is_same = exists && stream_id_compare(old.id, r.id) == 0;

@@ -359,13 +359,8 @@ static bool read_auto_claim(struct exec *x, struct auto_claim *a)
 		return false;
 	for (uint32_t i = 6; i < x->argc; i++) {
 		if (exec_arg_is(&x->argv[i], "count") && i + 1 < x->argc) {
-			const char *error = "ERR COUNT must be > 0";
-			if (!exec_i64(x, ++i, error, &a->count))
+			if (!exec_i64_within(x, ++i, 1, max, "ERR COUNT must be > 0", &a->count))
 				return false;
-			if (a->count < 1 || a->count > max) {
-				exec_error(x, error);
-				return false;
-			}
 		} else if (exec_arg_is(&x->argv[i], "justid")) {
 			a->claim.only_ids = true;
 		} else {
@@ -477,8 +472,8 @@ static void read_release_option(struct exec *x, uint32_t *i, struct release *r)
 	if (exec_arg_is(a, "force")) {
 		r->is_forced = true;
 	} else if (has_more && exec_arg_is(a, "retrycount")) {
-		if (exec_i64(x, ++*i, NULL, &r->retry_count) && r->retry_count < 0)
-			exec_error(x, "ERR Invalid RETRYCOUNT value, must be >= 0");
+		(void)read_at_least(x, ++*i, 0, "ERR Invalid RETRYCOUNT value, must be >= 0",
+				    &r->retry_count);
 	} else if (!has_more || !exec_arg_is(a, "ids")) {
 		exec_errorf(x, "ERR Unrecognized XNACK option '%.*s'", ARG_TEXT(a));
 	} else if (exec_i64_within(x, ++*i, 1, INT32_MAX, "ERR numids must be a positive integer",

@@ -16,25 +16,21 @@
 
 void run_xlen(struct exec *x)
 {
-	struct key k;
-	exec_key(x, 1, &k);
-	struct entry *e = exec_lookup(x, &k);
-	if (exec_is_type(x, e, TYPE_STREAM))
+	struct entry *e;
+	if (lookup_read(x, 1, TYPE_STREAM, &e))
 		resp_write_int(x->reply, e ? (int64_t)stream_of(e)->length : 0);
 }
 
 static void range(struct exec *x, bool is_backward)
 {
-	struct key k;
+	struct entry *e;
 	struct stream_id low, high;
 	int64_t count = -1;
 	if (!exec_stream_bound(x, is_backward ? 3 : 2, false, &low) ||
 	    !exec_stream_bound(x, is_backward ? 2 : 3, true, &high) ||
 	    !exec_stream_count(x, 4, &count))
 		return;
-	exec_key(x, 1, &k);
-	struct entry *e = exec_lookup(x, &k);
-	if (!exec_is_type(x, e, TYPE_STREAM))
+	if (!lookup_read(x, 1, TYPE_STREAM, &e))
 		return;
 	if (!e)
 		resp_write_array_head(x->reply, 0);

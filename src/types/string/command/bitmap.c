@@ -14,15 +14,11 @@
 #include "types/string/store/string_room.h"
 #include "util/kept_text.h"
 
+#define ERR_BIT_OFFSET "ERR bit offset is not an integer or out of range"
+
 enum { BYTE_BITS = 8 };
 
 /* ---- what BITFIELD shares ---- */
-
-static bool offset_is_wrong(struct exec *x)
-{
-	exec_error(x, "ERR bit offset is not an integer or out of range");
-	return false;
-}
 
 bool bitmap_offset(struct exec *x, uint32_t i, unsigned width, bool may_count_fields, uint64_t *ret)
 {
@@ -32,12 +28,12 @@ bool bitmap_offset(struct exec *x, uint32_t i, unsigned width, bool may_count_fi
 	size_t skip = may_count_fields && a->len > 0 && a->ptr[0] == '#';
 	size_t len = a->len - skip;
 	if (len >= sizeof(digits))
-		return offset_is_wrong(x);
+		return refuse(x, ERR_BIT_OFFSET);
 	memcpy(digits, a->ptr + skip, len);
 	if (!num_parse_i64(digits, len, &offset) ||
 	    (skip && __builtin_mul_overflow(offset, (int64_t)width, &offset)) || offset < 0 ||
 	    (uint64_t)offset / BYTE_BITS >= exec_string_max(x))
-		return offset_is_wrong(x);
+		return refuse(x, ERR_BIT_OFFSET);
 	*ret = (uint64_t)offset;
 	return true;
 }
@@ -48,7 +44,7 @@ bool bitmap_may_write(struct exec *x, const struct entry *e, uint64_t last_bit, 
 	if (!exec_is_string(x, e))
 		return false;
 	if (wanted > exec_string_max(x)) /* a field that begins inside the limit */
-		return offset_is_wrong(x);
+		return refuse(x, ERR_BIT_OFFSET);
 	*ret_grows = wanted > string_length(e);
 	return !*ret_grows || mut_string_extend_block(x->sh, e, wanted) ||
 	       exec_may_hold_string(x, wanted);
@@ -73,20 +69,15 @@ void bitmap_end_write(struct exec *x, const struct key *k, struct entry *e, uint
 
 void run_setbit(struct exec *x)
 {
-	static const char error[] = "ERR bit is not an integer or out of range";
 	char digits[NUM_I64_MAX];
 	struct key k;
+	struct entry *e;
 	uint64_t offset, len = 0;
 	int64_t bit;
-	if (!bitmap_offset(x, 2, 1, false, &offset) || !exec_i64(x, 3, error, &bit))
+	if (!bitmap_offset(x, 2, 1, false, &offset) ||
+	    !exec_i64_within(x, 3, 0, 1, "ERR bit is not an integer or out of range", &bit))
 		return;
-	if (bit != 0 && bit != 1) {
-		exec_error(x, error);
-		return;
-	}
-	exec_key(x, 1, &k);
-	struct entry *e = exec_lookup_write(x, &k);
-	if (!exec_is_string(x, e))
+	if (!lookup_write(x, 1, TYPE_STRING, &k, &e))
 		return;
 	const uint8_t *bytes = e ? entry_string(e, digits, &len) : NULL;
 	uint64_t at = offset / BYTE_BITS;
@@ -109,13 +100,11 @@ void run_setbit(struct exec *x)
 void run_getbit(struct exec *x)
 {
 	char digits[NUM_I64_MAX];
-	struct key k;
+	struct entry *e;
 	uint64_t offset, len = 0;
 	if (!bitmap_offset(x, 2, 1, false, &offset))
 		return;
-	exec_key(x, 1, &k);
-	struct entry *e = exec_lookup(x, &k);
-	if (!exec_is_string(x, e))
+	if (!lookup_read(x, 1, TYPE_STRING, &e))
 		return;
 	const uint8_t *bytes = e ? entry_string(e, digits, &len) : NULL;
 	resp_write_int(x->reply, (int64_t)bits_load(bytes, len, offset, 1));
@@ -164,7 +153,7 @@ void run_bitcount(struct exec *x)
 {
 	char digits[NUM_I64_MAX];
 	struct bit_range r = { .start = 0 };
-	struct key k;
+	struct entry *e;
 	uint64_t len = 0, first, count;
 	if (x->argc == 3 || x->argc > 5) {
 		exec_error(x, ERR_SYNTAX);
@@ -176,9 +165,7 @@ void run_bitcount(struct exec *x)
 		    (x->argc == 5 && !range_unit(x, 4, &r.in_bits)))
 			return;
 	}
-	exec_key(x, 1, &k);
-	struct entry *e = exec_lookup(x, &k);
-	if (!exec_is_string(x, e))
+	if (!lookup_read(x, 1, TYPE_STRING, &e))
 		return;
 	const uint8_t *bytes = e ? entry_string(e, digits, &len) : NULL;
 	range_bits(&r, len, &first, &count);
@@ -204,7 +191,7 @@ void run_bitpos(struct exec *x)
 {
 	char digits[NUM_I64_MAX];
 	struct bit_range r = { .start = 0 };
-	struct key k;
+	struct entry *e;
 	int64_t bit;
 	uint64_t len, first, count;
 	if (!exec_i64(x, 2, NULL, &bit))
@@ -215,9 +202,7 @@ void run_bitpos(struct exec *x)
 	}
 	if (!bitpos_range(x, &r))
 		return;
-	exec_key(x, 1, &k);
-	struct entry *e = exec_lookup(x, &k);
-	if (!exec_is_string(x, e))
+	if (!lookup_read(x, 1, TYPE_STRING, &e))
 		return;
 	if (!e) { /* no end of zeros, whatever the range is */
 		resp_write_int(x->reply, bit ? -1 : 0);

@@ -2,7 +2,7 @@
 #ifndef BULKHEAD_TYPES_STRING_COMMAND_BITMAP_H
 #define BULKHEAD_TYPES_STRING_COMMAND_BITMAP_H
 
-#include "exec/exec-local.h"
+#include "types/common/command/handler.h"
 
 /* Argument i as the place of a bit. With `may_count_fields` a "#" in front of it makes it count in
  * fields of `width` bits. Answers an error if it is none, or behind the longest string. */

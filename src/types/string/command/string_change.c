@@ -23,10 +23,9 @@ bool string_stored_i64(const struct entry *e, int64_t *ret)
 static void add(struct exec *x, int64_t delta)
 {
 	struct key k;
+	struct entry *e;
 	int64_t value = 0, result;
-	exec_key(x, 1, &k);
-	struct entry *e = exec_lookup_write(x, &k);
-	if (!exec_is_string(x, e))
+	if (!lookup_write(x, 1, TYPE_STRING, &k, &e))
 		return;
 	if (e && !string_stored_i64(e, &value)) {
 		exec_error(x, ERR_NOT_INT);
@@ -61,13 +60,8 @@ void run_incrby(struct exec *x)
 void run_decrby(struct exec *x)
 {
 	int64_t delta;
-	if (!exec_i64(x, 2, NULL, &delta))
-		return;
-	if (delta == INT64_MIN) {
-		exec_error(x, "ERR decrement would overflow");
-		return;
-	}
-	add(x, -delta);
+	if (read_at_least(x, 2, -INT64_MAX, "ERR decrement would overflow", &delta))
+		add(x, -delta);
 }
 
 /* ---- decimals ---- */
@@ -83,11 +77,10 @@ bool string_stored_ld(const struct entry *e, long double *ret)
 void run_incrbyfloat(struct exec *x)
 {
 	struct key k;
+	struct entry *e;
 	long double value = 0, delta;
 	char given[NUM_LD_MAX], result[NUM_LD_MAX];
-	exec_key(x, 1, &k);
-	struct entry *e = exec_lookup_write(x, &k);
-	if (!exec_is_string(x, e))
+	if (!lookup_write(x, 1, TYPE_STRING, &k, &e))
 		return;
 	const struct arg *a = &x->argv[2];
 	size_t given_len = a->len < sizeof(given) ? a->len : 0;
@@ -123,10 +116,9 @@ static bool length_is_allowed(struct exec *x, const struct entry *e, uint64_t be
 void run_append(struct exec *x)
 {
 	struct key k;
+	struct entry *e;
 	const struct arg *a = &x->argv[2];
-	exec_key(x, 1, &k);
-	struct entry *e = exec_lookup_write(x, &k);
-	if (!exec_is_string(x, e))
+	if (!lookup_write(x, 1, TYPE_STRING, &k, &e))
 		return;
 	uint64_t len = string_length(e);
 	if (e && !length_is_allowed(x, e, len, a->len))
@@ -142,17 +134,12 @@ void run_append(struct exec *x)
 void run_setrange(struct exec *x)
 {
 	struct key k;
+	struct entry *e;
 	int64_t offset;
 	const struct arg *a = &x->argv[3];
-	if (!exec_i64(x, 2, NULL, &offset))
+	if (!read_at_least(x, 2, 0, "ERR offset is out of range", &offset))
 		return;
-	if (offset < 0) {
-		exec_error(x, "ERR offset is out of range");
-		return;
-	}
-	exec_key(x, 1, &k);
-	struct entry *e = exec_lookup_write(x, &k);
-	if (!exec_is_string(x, e))
+	if (!lookup_write(x, 1, TYPE_STRING, &k, &e))
 		return;
 	uint64_t len = string_length(e), end = (uint64_t)offset + a->len;
 	if (a->len == 0) {

@@ -22,10 +22,8 @@ static uint64_t digest_of(const struct entry *e)
 void run_digest(struct exec *x)
 {
 	char text[DIGEST_DIGITS + 1];
-	struct key k;
-	exec_key(x, 1, &k);
-	const struct entry *e = exec_lookup(x, &k);
-	if (!exec_is_string(x, e))
+	struct entry *e;
+	if (!lookup_read(x, 1, TYPE_STRING, &e))
 		return;
 	if (e == NULL) {
 		resp_write_nil(x->reply, x->resp);
@@ -105,10 +103,8 @@ static bool read_condition(struct exec *x, struct string_condition *ret)
 	uint32_t i = 2;
 	if (x->argc == 2)
 		return true;
-	if (x->argc != 4) {
-		exec_errorf(x, "ERR wrong number of arguments for '%s' command", x->cmd->name);
-		return false;
-	}
+	if (x->argc != 4)
+		return refuse_arity(x);
 	if (string_compare_option(x, &i, ret))
 		return true;
 	if (!x->is_error)
@@ -137,9 +133,8 @@ void run_delex(struct exec *x)
 void run_delifeq(struct exec *x)
 {
 	struct key k;
-	exec_key(x, 1, &k);
-	struct entry *e = exec_lookup_write(x, &k);
-	if (!exec_is_string(x, e))
+	struct entry *e;
+	if (!lookup_write(x, 1, TYPE_STRING, &k, &e))
 		return;
 	bool removes = e != NULL && equals(e, &x->argv[2]);
 	if (removes)

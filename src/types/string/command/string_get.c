@@ -7,10 +7,8 @@
 
 void run_get(struct exec *x)
 {
-	struct key k;
-	exec_key(x, 1, &k);
-	struct entry *e = exec_lookup(x, &k);
-	if (exec_is_string(x, e))
+	struct entry *e;
+	if (lookup_read(x, 1, TYPE_STRING, &e))
 		(void)exec_reply_string(x, e);
 }
 
@@ -28,10 +26,8 @@ void run_mget(struct exec *x)
 
 void run_strlen(struct exec *x)
 {
-	struct key k;
-	exec_key(x, 1, &k);
-	struct entry *e = exec_lookup(x, &k);
-	if (exec_is_string(x, e))
+	struct entry *e;
+	if (lookup_read(x, 1, TYPE_STRING, &e))
 		resp_write_int(x->reply, e ? (int64_t)entry_string_length(e) : 0);
 }
 
@@ -60,13 +56,11 @@ static void reply_range(struct exec *x, const struct entry *e, int64_t start, in
 
 void run_getrange(struct exec *x)
 {
-	struct key k;
+	struct entry *e;
 	int64_t start, end;
 	if (!exec_i64(x, 2, NULL, &start) || !exec_i64(x, 3, NULL, &end))
 		return;
-	exec_key(x, 1, &k);
-	struct entry *e = exec_lookup(x, &k);
-	if (!exec_is_string(x, e))
+	if (!lookup_read(x, 1, TYPE_STRING, &e))
 		return;
 	if (!e || (start < 0 && end < 0 && start > end))
 		resp_write_bulk(x->reply, NULL, 0);

@@ -164,12 +164,11 @@ void run_increx(struct exec *x)
 {
 	struct increx o = { .step = 1 };
 	struct key k;
+	struct entry *e;
 	long double value = 0;
 	if (!read_options(x, &o))
 		return;
-	exec_key(x, 1, &k);
-	struct entry *e = exec_lookup_write(x, &k);
-	if (!exec_is_string(x, e) || (e && !read_value(x, &o, e, &value)))
+	if (!lookup_write(x, 1, TYPE_STRING, &k, &e) || (e && !read_value(x, &o, e, &value)))
 		return;
 	long double sum = value + o.step;
 	long double result = sum < o.low ? o.low : sum > o.high ? o.high : sum;

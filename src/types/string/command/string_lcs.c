@@ -12,8 +12,8 @@
 #include "bulkhead/base/num.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/memory.h"
-#include "exec/exec-local.h"
 #include "exec/handlers.h"
+#include "types/common/command/handler.h"
 
 struct lcs_options {
 	bool idx, len, with_match_len;

@@ -2,7 +2,7 @@
 #ifndef BULKHEAD_TYPES_STRING_COMMAND_STRING_OPTIONS_H
 #define BULKHEAD_TYPES_STRING_COMMAND_STRING_OPTIONS_H
 
-#include "exec/exec-local.h"
+#include "types/common/command/handler.h"
 
 enum expiry_option {
 	EXPIRY_UNSET,

@@ -99,10 +99,7 @@ void run_getset(struct exec *x)
 
 static bool pairs_are_complete(struct exec *x)
 {
-	if (x->argc % 2 == 1)
-		return true;
-	exec_errorf(x, "ERR wrong number of arguments for '%s' command", x->cmd->name);
-	return false;
+	return x->argc % 2 == 1 || refuse_arity(x);
 }
 
 /* Stores the pairs of this shard, of those in the arguments from `first` to before `end`. */

@@ -77,7 +77,7 @@ static void add_places(struct exec *x, const struct add *a, const uint64_t *cell
 	struct key k;
 	struct entry *e;
 	int64_t added = 0, updated = 0;
-	if (!zset_lookup_write(x, 1, &k, &e) || !exec_may_store(x, 0, a->n))
+	if (!lookup_write(x, 1, TYPE_ZSET, &k, &e) || !exec_may_store(x, 0, a->n))
 		return;
 	for (uint32_t i = 0; i < a->n; i++) {
 		const struct arg *member = &x->argv[a->first + i * 3 + 2];
@@ -125,7 +125,6 @@ static bool find_place(const struct exec *x, const struct entry *e, uint32_t i,
 
 void run_geodist(struct exec *x)
 {
-	struct key k;
 	struct entry *e;
 	struct geo_point a, b;
 	double unit = 1;
@@ -133,7 +132,7 @@ void run_geodist(struct exec *x)
 		exec_error(x, ERR_SYNTAX);
 		return;
 	}
-	if ((x->argc == 5 && !geo_read_unit(x, 4, &unit)) || !zset_lookup(x, 1, &k, &e))
+	if ((x->argc == 5 && !geo_read_unit(x, 4, &unit)) || !lookup_read(x, 1, TYPE_ZSET, &e))
 		return;
 	if (find_place(x, e, 2, &a) && find_place(x, e, 3, &b))
 		geo_reply_distance(x, geo_distance(&a, &b) / unit);
@@ -143,9 +142,8 @@ void run_geodist(struct exec *x)
 
 void run_geohash(struct exec *x)
 {
-	struct key k;
 	struct entry *e;
-	if (!zset_lookup(x, 1, &k, &e))
+	if (!lookup_read(x, 1, TYPE_ZSET, &e))
 		return;
 	resp_write_array_head(x->reply, x->argc - 2);
 	for (uint32_t i = 2; i < x->argc; i++) {
@@ -162,9 +160,8 @@ void run_geohash(struct exec *x)
 
 void run_geopos(struct exec *x)
 {
-	struct key k;
 	struct entry *e;
-	if (!zset_lookup(x, 1, &k, &e))
+	if (!lookup_read(x, 1, TYPE_ZSET, &e))
 		return;
 	resp_write_array_head(x->reply, x->argc - 2);
 	for (uint32_t i = 2; i < x->argc; i++) {

@@ -188,14 +188,8 @@ static uint32_t read_option(struct exec *x, struct search *s, uint32_t i)
 	uint32_t rest = x->argc - i;
 	if (read_flag(s, a))
 		return 1;
-	if (rest > 1 && exec_arg_is(a, "count")) {
-		if (!exec_i64(x, i + 1, NULL, &s->count))
-			return 0;
-		if (s->count > 0)
-			return 2;
-		exec_error(x, "ERR COUNT must be > 0");
-		return 0;
-	}
+	if (rest > 1 && exec_arg_is(a, "count"))
+		return read_at_least(x, i + 1, 1, "ERR COUNT must be > 0", &s->count) ? 2 : 0;
 	if (s->may_store && rest > 1 && (exec_arg_is(a, "store") || exec_arg_is(a, "storedist"))) {
 		s->stores_distance = exec_arg_is(a, "storedist");
 		s->target = i + 1;
@@ -372,9 +366,8 @@ static void finish(struct exec *x, const struct search *s, struct finds *f)
 static void run(struct exec *x, struct search *s)
 {
 	struct finds f = { 0 };
-	struct key k;
 	struct entry *e;
-	if (!zset_lookup(x, s->source, &k, &e))
+	if (!lookup_read(x, s->source, TYPE_ZSET, &e))
 		return;
 	s->e = e;
 	zset_table_init(&f.members, false);

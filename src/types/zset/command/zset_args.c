@@ -96,20 +96,6 @@ struct zset_span zset_span_of(const struct entry *e, const struct zset_range *ra
 	return span;
 }
 
-bool zset_lookup(struct exec *x, uint32_t i, struct key *k, struct entry **ret)
-{
-	exec_key(x, i, k);
-	*ret = exec_lookup(x, k);
-	return exec_is_type(x, *ret, TYPE_ZSET);
-}
-
-bool zset_lookup_write(struct exec *x, uint32_t i, struct key *k, struct entry **ret)
-{
-	exec_key(x, i, k);
-	*ret = exec_lookup_write(x, k);
-	return exec_is_type(x, *ret, TYPE_ZSET);
-}
-
 enum zset_form zset_form_of(const struct exec *x, bool with_scores)
 {
 	if (!with_scores)

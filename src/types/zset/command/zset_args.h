@@ -3,7 +3,7 @@
 #define BULKHEAD_TYPES_ZSET_COMMAND_ZSET_ARGS_H
 
 #include "bulkhead/store/value.h"
-#include "exec/exec-local.h"
+#include "types/common/command/handler.h"
 #include "types/zset/store/mutate_zset.h"
 
 enum zset_by { ZSET_BY_RANK, ZSET_BY_SCORE, ZSET_BY_LEX };
@@ -26,10 +26,6 @@ bool zset_read_range(struct exec *x, enum zset_by by, uint32_t min, uint32_t max
 /* Where the range lies in the set. Ranks of a reverse range count from the end. */
 struct zset_span zset_span_of(const struct entry *e, const struct zset_range *range,
 			      bool is_reverse);
-
-/* The key's sorted set; false after WRONGTYPE. */
-bool zset_lookup(struct exec *x, uint32_t i, struct key *k, struct entry **ret);
-bool zset_lookup_write(struct exec *x, uint32_t i, struct key *k, struct entry **ret);
 
 /* How members are written. */
 enum zset_form {

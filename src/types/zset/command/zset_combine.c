@@ -26,7 +26,7 @@ struct operation {
 	bool only_count; /* ZINTERCARD */
 	bool with_scores;
 	enum aggregate aggregate;
-	uint64_t limit; /* of the count; 0: none */
+	int64_t limit; /* of the count; 0: none */
 	struct zset_source *sources;
 	uint32_t n;
 	struct zset_table result;
@@ -56,19 +56,6 @@ static bool read_aggregate(struct operation *op, const struct arg *a)
 	return false;
 }
 
-static bool read_limit(struct exec *x, struct operation *op, uint32_t i)
-{
-	int64_t limit;
-	if (!exec_i64(x, i, "ERR LIMIT can't be negative", &limit))
-		return false;
-	if (limit < 0) {
-		exec_error(x, "ERR LIMIT can't be negative");
-		return false;
-	}
-	op->limit = (uint64_t)limit;
-	return true;
-}
-
 static bool read_options(struct exec *x, struct operation *op, uint32_t i)
 {
 	bool has_scores = op->how != COMBINE_DIFF && !op->only_count;
@@ -86,7 +73,8 @@ static bool read_options(struct exec *x, struct operation *op, uint32_t i)
 			op->with_scores = true;
 			i++;
 		} else if (op->only_count && rest >= 2 && exec_arg_is(&x->argv[i], "limit")) {
-			if (!read_limit(x, op, i + 1))
+			if (!exec_i64_within(x, i + 1, 0, INT64_MAX, "ERR LIMIT can't be negative",
+					     &op->limit))
 				return false;
 			i += 2;
 		} else {
@@ -227,7 +215,7 @@ static bool intersect_member(const struct zset_element *given, void *arg)
 	w->n++;
 	if (!w->op->only_count)
 		zset_table_add(&w->op->result, &member);
-	return !w->op->only_count || w->n != w->op->limit;
+	return !w->op->only_count || w->n != (uint64_t)w->op->limit;
 }
 
 static bool subtract_member(const struct zset_element *member, void *arg)

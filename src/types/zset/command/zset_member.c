@@ -74,7 +74,7 @@ static void add_pairs(struct exec *x, const struct add *a, const double *scores)
 	int64_t added = 0, updated = 0;
 	double score = 0;
 	enum zset_added what = ZSET_SKIPPED;
-	if (!zset_lookup_write(x, 1, &k, &e))
+	if (!lookup_write(x, 1, TYPE_ZSET, &k, &e))
 		return;
 	if (a->n > 1 && !exec_may_store(x, 0, a->n))
 		return;
@@ -139,7 +139,7 @@ void run_zrem(struct exec *x)
 	struct key k;
 	struct entry *e;
 	int64_t removed = 0;
-	if (!zset_lookup_write(x, 1, &k, &e))
+	if (!lookup_write(x, 1, TYPE_ZSET, &k, &e))
 		return;
 	size_t mark = notify_mark(x->sh);
 	for (uint32_t i = 2; e != NULL && i < x->argc; i++) {
@@ -154,9 +154,8 @@ void run_zrem(struct exec *x)
 
 void run_zcard(struct exec *x)
 {
-	struct key k;
 	struct entry *e;
-	if (zset_lookup(x, 1, &k, &e))
+	if (lookup_read(x, 1, TYPE_ZSET, &e))
 		resp_write_int(x->reply, e != NULL ? (int64_t)zset_count(e) : 0);
 }
 
@@ -169,17 +168,15 @@ static void reply_score_of(struct exec *x, const struct entry *e, uint32_t i)
 
 void run_zscore(struct exec *x)
 {
-	struct key k;
 	struct entry *e;
-	if (zset_lookup(x, 1, &k, &e))
+	if (lookup_read(x, 1, TYPE_ZSET, &e))
 		reply_score_of(x, e, 2);
 }
 
 void run_zmscore(struct exec *x)
 {
-	struct key k;
 	struct entry *e;
-	if (!zset_lookup(x, 1, &k, &e))
+	if (!lookup_read(x, 1, TYPE_ZSET, &e))
 		return;
 	resp_write_array_head(x->reply, x->argc - 2);
 	for (uint32_t i = 2; i < x->argc; i++)
@@ -188,20 +185,19 @@ void run_zmscore(struct exec *x)
 
 static void rank(struct exec *x, bool is_reverse)
 {
-	struct key k;
 	struct entry *e;
 	uint64_t at;
 	double score;
 	bool with_score = x->argc == 4;
 	if (x->argc > 4) {
-		exec_errorf(x, "ERR wrong number of arguments for '%s' command", x->cmd->name);
+		(void)refuse_arity(x);
 		return;
 	}
 	if (with_score && !exec_arg_is(&x->argv[3], "withscore")) {
 		exec_error(x, ERR_SYNTAX);
 		return;
 	}
-	if (!zset_lookup(x, 1, &k, &e))
+	if (!lookup_read(x, 1, TYPE_ZSET, &e))
 		return;
 	if (e == NULL || !zset_rank(e, x->argv[2].ptr, x->argv[2].len, &at, &score)) {
 		if (with_score)

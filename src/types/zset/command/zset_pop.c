@@ -3,9 +3,6 @@
 #include <limits.h>
 
 #include "bulkhead/base/mem.h"
-#include "bulkhead/base/num.h"
-#include "bulkhead/base/rand.h"
-#include "bulkhead/command/may_pop.h"
 #include "bulkhead/resp/writer.h"
 #include "exec/handlers.h"
 #include "types/zset/command/zset_args.h"
@@ -47,16 +44,9 @@ static void pop_end(struct exec *x, bool is_max)
 		exec_error(x, ERR_SYNTAX);
 		return;
 	}
-	if (has_count) {
-		const char *error = "ERR value is out of range, must be positive";
-		if (!exec_i64(x, 2, error, &n))
-			return;
-		if (n < 0) {
-			exec_error(x, error);
-			return;
-		}
-	}
-	if (!zset_lookup_write(x, 1, &k, &e))
+	if (has_count && !exec_i64_within(x, 2, 0, INT64_MAX, ERR_NOT_POSITIVE, &n))
+		return;
+	if (!lookup_write(x, 1, TYPE_ZSET, &k, &e))
 		return;
 	if (e == NULL || n == 0)
 		resp_write_array_head(x->reply, 0);
@@ -75,125 +65,29 @@ void run_zpopmax(struct exec *x)
 	pop_end(x, true);
 }
 
-static bool read_positive(struct exec *x, uint32_t i, const char *error, int64_t *ret)
+static void pop_pairs(struct exec *x, const struct key *k, struct entry *e, bool is_min, uint64_t n)
 {
-	if (!exec_i64(x, i, error, ret))
-		return false;
-	if (*ret > 0)
-		return true;
-	exec_error(x, error);
-	return false;
+	pop(x, k, e, !is_min, n, ZSET_PAIRS);
 }
 
-/* From the word MIN or MAX on. */
-static bool read_mpop_options(struct exec *x, uint32_t i, bool *ret_is_max, int64_t *ret_n)
-{
-	bool has_count = false;
-	*ret_n = 1;
-	*ret_is_max = exec_arg_is(&x->argv[i], "max");
-	if (!*ret_is_max && !exec_arg_is(&x->argv[i], "min")) {
-		exec_error(x, ERR_SYNTAX);
-		return false;
-	}
-	for (i++; i < x->argc; i += 2) {
-		if (has_count || i + 1 >= x->argc || !exec_arg_is(&x->argv[i], "count")) {
-			exec_error(x, ERR_SYNTAX);
-			return false;
-		}
-		has_count = true;
-		if (!read_positive(x, i + 1, "ERR count should be greater than 0", ret_n))
-			return false;
-	}
-	return true;
-}
-
-/* Its shard gives the whole reply. */
-static void pop_foreign(struct exec *x, const struct key *k, bool is_max, int64_t n)
-{
-	char digits[NUM_I64_MAX];
-	size_t len = num_format_i64(digits, n);
-	const struct arg argv[] = {
-		arg_of_text("zmpop"), arg_of_text("1"),
-		exec_key_arg(k),      arg_of_text(is_max ? "max" : "min"),
-		arg_of_text("count"), { (const uint8_t *)digits, (uint32_t)len }
-	};
-	(void)exec_ship(x, k, COMMAND_zmpop, 6, argv, x->reply);
-}
-
-/* The first sorted set with members that the `count` arguments from `first` on name; *ret NULL:
- * there is none. False after WRONGTYPE. */
-static bool find_first(struct exec *x, uint32_t first, uint32_t count, struct key *k,
-		       struct entry **ret)
-{
-	*ret = NULL;
-	for (uint32_t i = first; i < first + count && *ret == NULL; i++) {
-		exec_key(x, i, k);
-		*ret = exec_lookup_write(x, k);
-		if (!exec_is_type(x, *ret, TYPE_ZSET))
-			return false;
-		if (*ret != NULL && !exec_may_pop(x, k))
-			*ret = NULL;
-	}
-	return true;
-}
-
-/* The number of keys is argument `at`, and the keys follow. */
-static bool read_mpop(struct exec *x, uint32_t at, uint32_t *ret_keys, bool *ret_is_max,
-		      int64_t *ret_n)
-{
-	int64_t keys;
-	if (!read_positive(x, at, "ERR numkeys should be greater than 0", &keys))
-		return false;
-	if (keys > (int64_t)x->argc - at - 2) {
-		exec_error(x, ERR_SYNTAX);
-		return false;
-	}
-	*ret_keys = (uint32_t)keys;
-	return read_mpop_options(x, at + 1 + (uint32_t)keys, ret_is_max, ret_n);
-}
-
-static void pop_with_key(struct exec *x, const struct key *k, struct entry *e, bool is_max,
-			 int64_t n)
-{
-	if (!exec_is_own(x, k)) {
-		pop_foreign(x, k, is_max, n);
-		return;
-	}
-	resp_write_array_head(x->reply, 2);
-	resp_write_bulk(x->reply, k->ptr, k->len);
-	pop(x, k, e, is_max, (uint64_t)n, ZSET_PAIRS);
-}
+static const struct mpop zmpop = {
+	.type = TYPE_ZSET,
+	.awaited = AWAIT_ZSET,
+	.command = COMMAND_zmpop,
+	.name = "zmpop",
+	.head = "min",
+	.tail = "max",
+	.pop = pop_pairs,
+};
 
 void run_zmpop(struct exec *x)
 {
-	uint32_t keys;
-	int64_t n;
-	bool is_max;
-	struct key k;
-	struct entry *e;
-	if (!read_mpop(x, 1, &keys, &is_max, &n) || !find_first(x, 2, keys, &k, &e))
-		return;
-	if (e == NULL)
-		resp_write_nil_array(x->reply, x->resp);
-	else
-		pop_with_key(x, &k, e, is_max, n);
+	mpop_run(x, &zmpop, false);
 }
 
 void run_bzmpop(struct exec *x)
 {
-	uint32_t keys;
-	int64_t n;
-	uint64_t timeout_ms;
-	bool is_max;
-	struct key k;
-	struct entry *e;
-	if (!read_mpop(x, 2, &keys, &is_max, &n) || !exec_timeout(x, 1, &timeout_ms) ||
-	    !find_first(x, 3, keys, &k, &e))
-		return;
-	if (e != NULL)
-		pop_with_key(x, &k, e, is_max, n);
-	else if (!exec_wait(x, AWAIT_ZSET, 3, keys, 1, timeout_ms))
-		resp_write_nil_array(x->reply, x->resp);
+	mpop_run(x, &zmpop, true);
 }
 
 /* ---- BZPOPMIN, BZPOPMAX ---- */
@@ -230,7 +124,8 @@ static void pop_one_or_wait(struct exec *x, bool is_max)
 	struct entry *e;
 	uint64_t timeout_ms;
 	uint32_t keys = x->argc - 2;
-	if (!exec_timeout(x, x->argc - 1, &timeout_ms) || !find_first(x, 1, keys, &k, &e))
+	if (!exec_timeout(x, x->argc - 1, &timeout_ms) ||
+	    !lookup_poppable(x, 1, keys, TYPE_ZSET, &k, &e))
 		return;
 	if (e == NULL) {
 		if (!exec_wait(x, AWAIT_ZSET, 1, keys, 1, timeout_ms))
@@ -268,31 +163,10 @@ static void reply_rank(struct exec *x, enum zset_form form, const struct entry *
 
 static uint64_t random_below(struct exec *x, uint64_t n)
 {
-	struct rng rng;
-	memcpy(&rng, x->sh->rng_state, sizeof(rng));
+	struct rng rng = draws_begin(x);
 	uint64_t v = rng_below(&rng, n);
-	memcpy(x->sh->rng_state, &rng, sizeof(rng));
+	draws_end(x, &rng);
 	return v;
-}
-
-/* A set of ranks: open addressing, at most half full; 0 is free, so it holds rank + 1. */
-struct ranks {
-	uint64_t *slot;
-	uint64_t mask;
-};
-
-static bool ranks_add(struct ranks *r, uint64_t rank)
-{
-	uint64_t at = (rank + 1) * 0x9e3779b97f4a7c15ull >> 17;
-	for (;; at++) {
-		uint64_t *slot = &r->slot[at & r->mask];
-		if (*slot == rank + 1)
-			return false;
-		if (*slot == 0) {
-			*slot = rank + 1;
-			return true;
-		}
-	}
 }
 
 /* n different ranks below `count` in random order: Floyd's choice (Bentley and Floyd 1987), then a
@@ -300,21 +174,19 @@ static bool ranks_add(struct ranks *r, uint64_t rank)
 static uint64_t *choose_ranks(struct exec *x, uint64_t n, uint64_t count)
 {
 	uint64_t *chosen = mem_alloc(n * sizeof(*chosen));
-	struct ranks r = { .mask = 7 };
-	while (r.mask < n * 2)
-		r.mask = r.mask * 2 + 1;
-	r.slot = mem_calloc(r.mask + 1, sizeof(*r.slot));
+	struct drawn seen; /* of rank + 1 */
+	drawn_init(&seen, n);
 	for (uint64_t i = 0; i < n; i++) {
 		uint64_t last = count - n + i, rank = random_below(x, last + 1);
-		if (!ranks_add(&r, rank)) {
+		if (!drawn_add(&seen, rank + 1)) {
 			rank = last;
-			(void)ranks_add(&r, rank);
+			(void)drawn_add(&seen, rank + 1);
 		}
 		uint64_t at = random_below(x, i + 1);
 		chosen[i] = chosen[at];
 		chosen[at] = rank;
 	}
-	mem_free(r.slot);
+	drawn_fini(&seen);
 	return chosen;
 }
 
@@ -362,29 +234,12 @@ static void reply_any(struct exec *x, enum zset_form form, const struct entry *e
 
 void run_zrandmember(struct exec *x)
 {
-	struct key k;
 	struct entry *e;
 	int64_t n = 0;
-	bool with_scores = x->argc == 4;
-	if (x->argc > 2) {
-		if (!exec_i64(x, 2, NULL, &n))
-			return;
-		if (n == INT64_MIN) {
-			exec_errorf(x,
-				    "ERR value is out of range, value must between %lld and %lld",
-				    -(long long)INT64_MAX, (long long)INT64_MAX);
-			return;
-		}
-		if (x->argc > 4 || (with_scores && !exec_arg_is(&x->argv[3], "withscores"))) {
-			exec_error(x, ERR_SYNTAX);
-			return;
-		}
-		if (with_scores && (n < -INT64_MAX / 2 || n > INT64_MAX / 2)) {
-			exec_error(x, "ERR value is out of range");
-			return;
-		}
-	}
-	if (!zset_lookup(x, 1, &k, &e))
+	bool with_scores = false;
+	if (x->argc > 2 && !read_random_count(x, "withscores", &n, &with_scores))
+		return;
+	if (!lookup_read(x, 1, TYPE_ZSET, &e))
 		return;
 	enum zset_form form = zset_form_of(x, with_scores);
 	if (x->argc == 2 && e == NULL)

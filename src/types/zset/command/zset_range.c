@@ -92,7 +92,7 @@ static void reply_span(struct exec *x, const struct query *q, const struct entry
 		       struct zset_span span)
 {
 	enum zset_form form = zset_form_of(x, q->with_scores);
-	uint64_t n = span.end - span.first, bytes = 0;
+	uint64_t n = span.end - span.first;
 	struct zset_iter it;
 	struct zset_element element;
 	if (!exec_may_reply(x, zset_reply_bytes(n, 0)))
@@ -102,7 +102,6 @@ static void reply_span(struct exec *x, const struct query *q, const struct entry
 		return;
 	zset_iter_init(&it, e, q->is_reverse ? span.end - 1 : span.first, q->is_reverse);
 	for (uint64_t i = 0; i < n && zset_iter_next(&it, &element); i++) {
-		bytes += element.len;
 		if ((i % REPLY_STEP == REPLY_STEP - 1 || element.len > REPLY_STEP) &&
 		    !exec_may_reply(x, zset_reply_bytes(n - i, element.len)))
 			return;
@@ -112,10 +111,9 @@ static void reply_span(struct exec *x, const struct query *q, const struct entry
 
 static void range(struct exec *x, struct query *q)
 {
-	struct key k;
 	struct entry *e;
 	q->key = 1;
-	if (read_query(x, q) && zset_lookup(x, 1, &k, &e))
+	if (read_query(x, q) && lookup_read(x, 1, TYPE_ZSET, &e))
 		reply_span(x, q, e, find_span(q, e));
 }
 
@@ -178,9 +176,9 @@ static struct zset_element *copy_span(const struct entry *e, struct zset_span sp
 void run_zrangestore(struct exec *x)
 {
 	struct query q = { .may_choose = true, .stores = true, .key = 2 };
-	struct key source, target;
+	struct key target;
 	struct entry *e;
-	if (!read_query(x, &q) || !zset_lookup(x, 2, &source, &e))
+	if (!read_query(x, &q) || !lookup_read(x, 2, TYPE_ZSET, &e))
 		return;
 	exec_key(x, 1, &target);
 	struct zset_span span = find_span(&q, e);
@@ -204,9 +202,8 @@ void run_zrangestore(struct exec *x)
 static void count(struct exec *x, enum zset_by by)
 {
 	struct zset_range r;
-	struct key k;
 	struct entry *e;
-	if (!zset_read_range(x, by, 2, 3, &r) || !zset_lookup(x, 1, &k, &e))
+	if (!zset_read_range(x, by, 2, 3, &r) || !lookup_read(x, 1, TYPE_ZSET, &e))
 		return;
 	struct zset_span span = { 0, 0 };
 	if (e != NULL)
@@ -230,7 +227,7 @@ static void remove_range(struct exec *x, enum zset_by by)
 	struct key k;
 	struct entry *e;
 	uint64_t n = 0;
-	if (!zset_read_range(x, by, 2, 3, &r) || !zset_lookup_write(x, 1, &k, &e))
+	if (!zset_read_range(x, by, 2, 3, &r) || !lookup_write(x, 1, TYPE_ZSET, &k, &e))
 		return;
 	if (e != NULL) {
 		struct zset_span span = zset_span_of(e, &r, false);

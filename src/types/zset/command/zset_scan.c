@@ -24,8 +24,7 @@ static uint64_t step(const struct entry *e, uint64_t cursor, struct collection_s
 void run_zscan(struct exec *x)
 {
 	uint64_t cursor;
-	struct key k;
 	struct entry *e;
-	if (exec_cursor(x, 2, &cursor) && zset_lookup(x, 1, &k, &e))
+	if (exec_cursor(x, 2, &cursor) && lookup_read(x, 1, TYPE_ZSET, &e))
 		collection_scan(x, e, cursor, step, "noscores");
 }
