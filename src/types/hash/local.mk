@@ -23,5 +23,4 @@ src_command_libcommand_a_SOURCES += \
 	src/types/hash/command/hash.c \
 	src/types/hash/command/hash_ex.c \
 	src/types/hash/command/hash_expire.c \
-	src/types/hash/command/hash_random.c \
-	src/types/hash/command/hash_scan.c
+	src/types/hash/command/hash_random.c

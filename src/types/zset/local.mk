@@ -25,6 +25,4 @@ src_command_libcommand_a_SOURCES += \
 	src/types/zset/command/zset_member.c \
 	src/types/zset/command/zset_pop.c \
 	src/types/zset/command/zset_range.c \
-	src/types/zset/command/zset_scan.c \
-	src/types/zset/command/zset_source.c \
 	src/types/zset/command/zset_table.c

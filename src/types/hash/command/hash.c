@@ -6,6 +6,7 @@
 #include "exec/handlers.h"
 #include "types/hash/command/hash-local.h"
 #include "types/hash/store/mutate_hash.h"
+#include "util/collection_scan.h"
 
 /* A request with more fields asks for memory first: for fewer, what the worker keeps ready for any
  * request is enough. */
@@ -305,4 +306,29 @@ void run_hkeys(struct exec *x)
 void run_hvals(struct exec *x)
 {
 	list(x, false, true);
+}
+
+/* ---- HSCAN ---- */
+
+static void scan_visit(const struct hash_item *item, void *arg)
+{
+	struct collection_scan *s = arg;
+	if (!collection_scan_takes(s, item->field, item->field_len))
+		return;
+	collection_scan_put(s, item->field, item->field_len);
+	if (!s->no_values)
+		collection_scan_put(s, hash_item_value(item, NULL), item->value_len);
+}
+
+static uint64_t scan_step(const struct entry *e, uint64_t cursor, struct collection_scan *s)
+{
+	return hash_scan(e, s->now_ms, cursor, scan_visit, s);
+}
+
+void run_hscan(struct exec *x)
+{
+	uint64_t cursor;
+	struct entry *e;
+	if (exec_cursor(x, 2, &cursor) && lookup_read(x, 1, TYPE_HASH, &e))
+		collection_scan(x, e, cursor, scan_step, "novalues");
 }

@@ -1,4 +1,5 @@
 /* HyperLogLog values, see hll.h. */
+#include "bulkhead/base/bytes.h"
 #include "types/string/command/hll.h"
 
 #include <math.h>
@@ -41,12 +42,9 @@ bool hll_is_one(const uint8_t *bytes, uint64_t len)
 
 bool hll_cached(const uint8_t *bytes, uint64_t *ret)
 {
-	uint64_t count = 0;
 	if (bytes[OUTDATED_AT] & OUTDATED)
 		return false;
-	for (unsigned i = 0; i < sizeof(count); i++)
-		count |= (uint64_t)bytes[COUNT_AT + i] << i * BYTE_BITS;
-	*ret = count;
+	*ret = get_le(bytes + COUNT_AT, sizeof(*ret));
 	return true;
 }
 

@@ -89,7 +89,7 @@ void run_getex(struct exec *x)
 	struct string_options o;
 	struct key k;
 	uint64_t expire = TTL_NONE;
-	if (!getex_options(x, 2, &o))
+	if (!string_read_options(x, FOR_GETEX, 2, &o))
 		return;
 	exec_key(x, 1, &k);
 	struct entry *e = exec_lookup(x, &k);

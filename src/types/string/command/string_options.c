@@ -1,7 +1,5 @@
 #include "types/string/command/string_options.h"
 
-enum { FOR_SET = 1, FOR_GETEX = 2, FOR_MSETEX = 4, FOR_ALL = 7 };
-
 /* At most one of these can be in force; the same one may be repeated, the last counts. */
 static const struct expiry_word {
 	const char *word;
@@ -60,7 +58,8 @@ static bool flag_option(struct exec *x, uint32_t *i, struct string_options *o)
 	return o->condition.kind == CONDITION_NONE && string_compare_option(x, i, &o->condition);
 }
 
-static bool options(struct exec *x, unsigned command, uint32_t from, struct string_options *ret)
+bool string_read_options(struct exec *x, unsigned command, uint32_t from,
+			 struct string_options *ret)
 {
 	struct string_options o = { 0 };
 	for (uint32_t i = from; i < x->argc; i++) {
@@ -76,21 +75,6 @@ static bool options(struct exec *x, unsigned command, uint32_t from, struct stri
 	}
 	*ret = o;
 	return true;
-}
-
-bool set_options(struct exec *x, uint32_t from, struct string_options *ret)
-{
-	return options(x, FOR_SET, from, ret);
-}
-
-bool msetex_options(struct exec *x, uint32_t from, struct string_options *ret)
-{
-	return options(x, FOR_MSETEX, from, ret);
-}
-
-bool getex_options(struct exec *x, uint32_t from, struct string_options *ret)
-{
-	return options(x, FOR_GETEX, from, ret);
 }
 
 bool string_expiry(struct exec *x, enum expiry_option kind, uint32_t arg, uint64_t *ret_ms)

@@ -45,10 +45,11 @@ struct string_options {
 	uint32_t expiry_arg; /* with EX, PX, EXAT, PXAT: the argument that holds the time */
 };
 
-/* Reads the options from argument `from` on; answers a syntax error and returns false. */
-bool set_options(struct exec *x, uint32_t from, struct string_options *ret);
-bool msetex_options(struct exec *x, uint32_t from, struct string_options *ret);
-bool getex_options(struct exec *x, uint32_t from, struct string_options *ret);
+enum { FOR_SET = 1, FOR_GETEX = 2, FOR_MSETEX = 4, FOR_ALL = 7 };
+
+/* Reads the options FOR_ one command, from argument `from` on; answers the error. */
+bool string_read_options(struct exec *x, unsigned command, uint32_t from,
+			 struct string_options *ret);
 
 /* The time that argument `arg` means, absolute in ms, always positive; answers the error. */
 bool string_expiry(struct exec *x, enum expiry_option kind, uint32_t arg, uint64_t *ret_ms);

@@ -34,7 +34,7 @@ void run_set(struct exec *x)
 	struct string_options o;
 	uint64_t expire = TTL_NONE;
 	struct key k;
-	if (!set_options(x, 3, &o))
+	if (!string_read_options(x, FOR_SET, 3, &o))
 		return;
 	if (o.expiry == EXPIRY_KEEP)
 		expire = TTL_KEEP;
@@ -207,7 +207,7 @@ void run_msetex(struct exec *x)
 	uint64_t expire = TTL_NONE;
 	uint32_t pairs;
 	struct key k;
-	if (!read_pairs(x, &pairs) || !msetex_options(x, 2 + 2 * pairs, &o))
+	if (!read_pairs(x, &pairs) || !string_read_options(x, FOR_MSETEX, 2 + 2 * pairs, &o))
 		return;
 	if (o.expiry == EXPIRY_KEEP)
 		expire = TTL_KEEP;

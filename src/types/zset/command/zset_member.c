@@ -1,9 +1,11 @@
 /* Commands on single members of a sorted set. */
 
 #include "bulkhead/base/mem.h"
+#include "bulkhead/base/num.h"
 #include "bulkhead/resp/writer.h"
 #include "exec/handlers.h"
 #include "types/zset/command/zset_args.h"
+#include "util/collection_scan.h"
 
 /* Scores of that many pairs are kept on the stack. */
 enum { SCORES_ON_STACK = 64 };
@@ -221,4 +223,30 @@ void run_zrank(struct exec *x)
 void run_zrevrank(struct exec *x)
 {
 	rank(x, true);
+}
+
+/* ---- ZSCAN ---- */
+
+static void scan_visit(const struct zset_element *element, void *arg)
+{
+	struct collection_scan *s = arg;
+	char text[NUM_DOUBLE_MAX];
+	if (!collection_scan_takes(s, element->bytes, element->len))
+		return;
+	collection_scan_put(s, element->bytes, element->len);
+	if (!s->no_values)
+		collection_scan_put(s, text, num_format_double(text, element->score));
+}
+
+static uint64_t scan_step(const struct entry *e, uint64_t cursor, struct collection_scan *s)
+{
+	return zset_scan(e, cursor, scan_visit, s);
+}
+
+void run_zscan(struct exec *x)
+{
+	uint64_t cursor;
+	struct entry *e;
+	if (exec_cursor(x, 2, &cursor) && lookup_read(x, 1, TYPE_ZSET, &e))
+		collection_scan(x, e, cursor, scan_step, "noscores");
 }
