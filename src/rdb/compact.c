@@ -13,11 +13,6 @@
 enum { MEMBERS_MAX = 128 }; /* the search for duplicates is quadratic */
 #define SCORE_MAX (1ll << 52)
 
-static uint64_t at_most(uint64_t a, uint64_t b)
-{
-	return a < b ? a : b;
-}
-
 /* Returns true if the element has the encoding that the store would give its text. */
 static bool is_canonical(const uint8_t *at, uint64_t size, uint64_t text_max)
 {
@@ -88,7 +83,7 @@ bool rdb_store_pack(struct rdb_target *t, struct rdb_reader r, struct rdb_shape 
 	struct rdb_listpack lp;
 	struct rdb_string s;
 	if (!shape.has_duplicates)
-		shape.members_max = at_most(shape.members_max, MEMBERS_MAX);
+		shape.members_max = num_min(shape.members_max, MEMBERS_MAX);
 	bool is_stored = rdb_get_string(&r, &s) && r.p == r.end &&
 			 (shape.bytes_max == 0 || s.len <= shape.bytes_max) &&
 			 rdb_listpack_open(&s, &lp) && has_shape(lp, &shape) &&

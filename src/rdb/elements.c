@@ -4,14 +4,6 @@
 
 #include <math.h>
 
-enum {
-	NODE_PLAIN = 1,
-	NODE_PACKED = 2,
-	SCORE_NAN = 253,
-	SCORE_INF = 254,
-	SCORE_NEGATIVE_INF = 255,
-};
-
 struct taking {
 	struct rdb_file *f;
 	const struct rdb_form *form;
@@ -21,71 +13,27 @@ struct taking {
 	void *arg;
 };
 
-static bool give_ziplist(struct taking *t, const struct rdb_string *s)
+/* A node of a list, or a whole set, hash or sorted set in one string. */
+static bool give_packed(struct taking *t, struct rdb_string *s)
 {
-	struct rdb_packed z;
-	struct rdb_string one;
-	if (!rdb_ziplist_open(&z, s->bytes, s->len))
-		return false;
-	while (rdb_ziplist_next(&z, &one))
-		t->visit(&(struct rdb_element){ .bytes = one.bytes, .len = one.len }, t->arg);
-	return true;
-}
-
-static bool give_listpack(struct taking *t, struct rdb_string *s)
-{
-	struct rdb_listpack lp;
-	const uint8_t *at;
-	if (!rdb_listpack_open(s, &lp))
-		return false;
-	while ((at = rdb_listpack_next(&lp)) != NULL) {
-		char digits[PACK_DIGITS_MAX];
-		struct rdb_element e = { 0 };
-		e.bytes = pack_text(at, digits, &e.len);
-		t->visit(&e, t->arg);
-	}
-	return true;
-}
-
-static bool give_intset(struct taking *t, const struct rdb_string *s)
-{
-	struct rdb_intset set;
-	if (!rdb_intset_open(s, &set))
-		return false;
-	for (uint64_t i = 0; i < set.count; i++) {
-		char digits[NUM_I64_MAX];
-		struct rdb_element e = { .bytes = (const uint8_t *)digits };
-		e.len = num_format_i64(digits, rdb_intset_get(&set, i));
-		t->visit(&e, t->arg);
-	}
-	return true;
-}
-
-/* A whole set, hash or sorted set in one listpack. */
-static bool give_compact(struct taking *t, struct rdb_string *s)
-{
-	const enum rdb_collection what = t->f->collection;
+	const bool has_score = t->f->collection == RDB_COLLECTION_ZSET;
+	const bool has_value = has_score || t->f->collection == RDB_COLLECTION_HASH;
 	const bool has_expiry = t->f->kind == RDB_HASH_LISTPACK_EX;
-	const unsigned width = what == RDB_COLLECTION_SET ? 1 : 2u + has_expiry;
-	struct rdb_listpack lp;
-	const uint8_t *at;
-	if (!rdb_listpack_open(s, &lp) || lp.count % width != 0)
+	struct rdb_packed z;
+	struct rdb_string name, value = { 0 };
+	if (!rdb_packed_open(&z, t->f->kind, s) || z.count % (1u + has_value + has_expiry) != 0)
 		return false;
-	while ((at = rdb_listpack_next(&lp)) != NULL) {
-		char digits[2][PACK_DIGITS_MAX];
-		struct rdb_element e = { 0 };
-		e.bytes = pack_text(at, digits[0], &e.len);
-		if (width > 1)
-			e.value = pack_text(rdb_listpack_next(&lp), digits[1], &e.value_len);
-		if (what == RDB_COLLECTION_ZSET &&
-		    !num_parse_double((const char *)e.value, e.value_len, &e.score))
+	while (rdb_packed_next(&z, &name)) {
+		if (has_value)
+			(void)rdb_packed_next(&z, &value);
+		struct rdb_element e = { .bytes = name.bytes,
+					 .len = name.len,
+					 .value = value.bytes,
+					 .value_len = value.len };
+		if ((has_score &&
+		     !num_parse_double((const char *)e.value, e.value_len, &e.score)) ||
+		    (has_expiry && !rdb_packed_expiry(&z, &e.expire_ms)))
 			return false;
-		if (has_expiry) {
-			struct pack_value expiry = pack_get(rdb_listpack_next(&lp));
-			if (expiry.bytes != NULL || expiry.number < 0)
-				return false;
-			e.expire_ms = (uint64_t)expiry.number;
-		}
 		t->visit(&e, t->arg);
 	}
 	return true;
@@ -96,10 +44,10 @@ static bool get_score(struct taking *t, double *ret)
 	uint8_t len;
 	if (!t->form->has_score)
 		return rdb_get_double(&t->at, ret);
-	if (!rdb_get_byte(&t->at, &len) || len == SCORE_NAN)
+	if (!rdb_get_byte(&t->at, &len) || len == RDB_SCORE_NAN)
 		return false;
-	if (len >= SCORE_INF) {
-		*ret = len == SCORE_INF ? INFINITY : -INFINITY;
+	if (len >= RDB_SCORE_PLUS_INF) {
+		*ret = len == RDB_SCORE_PLUS_INF ? INFINITY : -INFINITY;
 		return true;
 	}
 	return rdb_rest(&t->at) == len && num_parse_double((const char *)t->at.p, len, ret);
@@ -111,15 +59,10 @@ static bool give(struct taking *t, uint64_t number, struct rdb_string s[2])
 	struct rdb_element e = {
 		.bytes = s[0].bytes, .len = s[0].len, .value = s[1].bytes, .value_len = s[1].len
 	};
-	if (t->f->kind == RDB_SET_INTSET)
-		return give_intset(t, &s[0]);
-	if (!t->form->is_counted)
-		return give_compact(t, &s[0]);
-	if (t->f->kind == RDB_LIST_QUICKLIST)
-		return give_ziplist(t, &s[0]);
-	if (t->f->kind == RDB_LIST_QUICKLIST_2 && number == NODE_PACKED)
-		return give_listpack(t, &s[0]);
-	if (t->f->kind == RDB_LIST_QUICKLIST_2 && number != NODE_PLAIN)
+	if (!t->form->is_counted || t->f->kind == RDB_LIST_QUICKLIST ||
+	    (t->f->kind == RDB_LIST_QUICKLIST_2 && number == RDB_NODE_LISTPACK))
+		return give_packed(t, &s[0]);
+	if (t->f->kind == RDB_LIST_QUICKLIST_2 && number != RDB_NODE_PLAIN)
 		return false;
 	if (t->f->kind == RDB_HASH_METADATA && number != 0)
 		e.expire_ms = t->earliest + number - 1;
@@ -151,12 +94,8 @@ static bool take_elements(struct rdb_file *f, rdb_element_fn visit, void *arg)
 {
 	struct taking t = { .f = f, .form = rdb_form_of(f->kind), .visit = visit, .arg = arg };
 	uint64_t n = 1;
-	const uint8_t *p = rdb_file_take(f, t.form->head);
-	if (p == NULL)
-		return false;
-	for (unsigned i = 0; i < t.form->head; i++)
-		t.earliest |= (uint64_t)p[i] << 8 * i;
-	if (t.form->is_counted && !rdb_file_len(f, &n))
+	if (!rdb_file_number(f, t.form->head, &t.earliest) ||
+	    (t.form->is_counted && !rdb_file_len(f, &n)))
 		return false;
 	rdb_file_release(f);
 	for (; n > 0; n--) {

@@ -15,7 +15,6 @@ enum {
 	INT_8 = 0xc0,
 	INT_32 = 0xc2,
 	COMPRESSED = 0xc3,
-	SCORE_IS_TEXT_BELOW = 253, /* else the byte stands for nan, inf or -inf */
 };
 
 /* The length whose first byte is `head`. */
@@ -195,7 +194,7 @@ bool rdb_file_pass_element(struct rdb_file *f, const struct rdb_form *form)
 	if (!form->has_score)
 		return rdb_file_pass(f, form->tail_bytes);
 	const uint8_t *len = rdb_file_take(f, 1);
-	return len != NULL && rdb_file_pass(f, *len < SCORE_IS_TEXT_BELOW ? *len : 0);
+	return len != NULL && rdb_file_pass(f, *len < RDB_SCORE_NAN ? *len : 0);
 }
 
 static bool pass_elements(struct rdb_file *f, const struct rdb_form *form)

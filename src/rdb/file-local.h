@@ -10,6 +10,8 @@ bool rdb_file_fail(struct rdb_file *f, const char *why);
 
 /* The next n bytes, kept until the release; NULL and a reason if there are fewer. */
 const uint8_t *rdb_file_take(struct rdb_file *f, size_t n);
+/* The same for a number of up to 8 bytes, little endian. */
+bool rdb_file_number(struct rdb_file *f, unsigned bytes, uint64_t *ret);
 /* Goes over n bytes of a value. What would make it longer than value_max is not kept, nor what
  * follows: is_dropping. While it is_probing the limit is whole_max, and at the limit it stops, for
  * input_rewind() to work: false, without an error. */

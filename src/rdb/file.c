@@ -118,7 +118,7 @@ bool rdb_file_open(struct rdb_file *f)
 	return true;
 }
 
-static bool take_le(struct rdb_file *f, unsigned bytes, uint64_t *ret)
+bool rdb_file_number(struct rdb_file *f, unsigned bytes, uint64_t *ret)
 {
 	const uint8_t *p = rdb_file_take(f, bytes);
 	*ret = p != NULL ? get_le(p, bytes) : 0;
@@ -132,7 +132,7 @@ static bool is_checksum_right(struct rdb_file *f)
 	counted = f->crc;
 	if (f->version < CRC_SINCE)
 		return true;
-	if (!take_le(f, CRC_BYTES, &told))
+	if (!rdb_file_number(f, CRC_BYTES, &told))
 		return false;
 	input_release(f->in);
 	return told == 0 || told == counted ||
@@ -155,12 +155,12 @@ static bool pass_slot_import(struct rdb_file *f)
 /* An operation that tells something of the next key, or of the file, but gives no item. */
 static bool note(struct rdb_file *f, unsigned operation)
 {
-	uint64_t v = 0, unused;
+	uint64_t v = 0;
 	bool is_good = true;
 	switch (operation) {
 	case RDB_OP_EXPIRE_MS:
 	case RDB_OP_EXPIRE_SECONDS:
-		is_good = take_le(f, operation == RDB_OP_EXPIRE_MS ? 8 : 4, &v);
+		is_good = rdb_file_number(f, operation == RDB_OP_EXPIRE_MS ? 8 : 4, &v);
 		f->has_expiry = true;
 		f->expire_ms = operation == RDB_OP_EXPIRE_MS ? v : 1000 * v;
 		break;
@@ -169,7 +169,7 @@ static bool note(struct rdb_file *f, unsigned operation)
 		f->idle_seconds = (int64_t)(v & INT64_MAX);
 		break;
 	case RDB_OP_USE_COUNT:
-		is_good = take_le(f, 1, &v);
+		is_good = rdb_file_number(f, 1, &v);
 		f->freq = (int64_t)v;
 		break;
 	case RDB_OP_SELECT:
@@ -187,11 +187,10 @@ static bool note(struct rdb_file *f, unsigned operation)
 		break;
 	case RDB_OP_SLOT_INFO:
 		f->has_slots = true;
-		is_good = rdb_file_len(f, &unused) && rdb_file_len(f, &unused) &&
-			  rdb_file_len(f, &unused);
+		is_good = rdb_file_pass_lens(f, 3);
 		break;
 	case RDB_OP_SIZES:
-		is_good = rdb_file_len(f, &unused) && rdb_file_len(f, &unused);
+		is_good = rdb_file_pass_lens(f, 2);
 		break;
 	default:
 		return rdb_file_fail(f, "unknown opcode");

@@ -19,17 +19,13 @@ enum {
 
 void rdb_put_listpack(struct buf *out, const struct pack *pk)
 {
-	uint8_t head[PACK_HEAD], end = END_BYTE;
 	uint32_t bytes = pack_bytes(pk) + PACK_OVERHEAD;
-	for (unsigned i = 0; i < 4; i++)
-		head[i] = (uint8_t)(bytes >> 8 * i);
-	head[4] = (uint8_t)pk->count;
-	head[5] = (uint8_t)(pk->count >> 8);
 	rdb_put_len(out, bytes);
-	buf_append(out, head, sizeof(head));
+	put_le(out, bytes, 4);
+	put_le(out, pk->count, 2);
 	if (pk->count > 0)
 		buf_append(out, pack_first(pk), pack_bytes(pk));
-	buf_append(out, &end, 1);
+	rdb_put_byte(out, END_BYTE);
 }
 
 /* An element ends in its size, the foot. For three sizes, some releases of Redis 8.8 and 8.10 write

@@ -9,10 +9,9 @@ src_rdb_librdb_a_SOURCES = \
 	src/rdb/indexes.c \
 	src/rdb/listpack.c \
 	src/rdb/module.c \
+	src/rdb/packed.c \
 	src/rdb/save.c \
 	src/rdb/string.c \
 	src/rdb/template.c \
-	src/rdb/text.c \
-	src/rdb/value.c \
-	src/rdb/ziplist.c
+	src/rdb/value.c
 src_rdb_librdb_a_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/src/rdb

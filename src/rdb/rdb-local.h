@@ -65,6 +65,12 @@ enum rdb_operation {
 	RDB_OP_END = 255,
 };
 
+/* The form of a node of RDB_LIST_QUICKLIST_2. */
+enum { RDB_NODE_PLAIN = 1, RDB_NODE_LISTPACK = 2 };
+
+/* In RDB_ZSET, instead of the length of a score's text. */
+enum { RDB_SCORE_NAN = 253, RDB_SCORE_PLUS_INF = 254, RDB_SCORE_MINUS_INF = 255 };
+
 /* A field's expiry in RDB_HASH_VALKEY if it has none. */
 #define RDB_VALKEY_NO_EXPIRY UINT64_MAX
 
@@ -87,12 +93,6 @@ struct rdb_reader {
 	struct rdb_target *target;
 	bool (*may_take)(struct rdb_target *t, uint64_t bytes, uint64_t blocks);
 	unsigned module_version; /* of the RDB_MODULE_2 value that is being read */
-};
-
-/* Several strings in one, as old versions stored small collections. */
-struct rdb_packed {
-	struct rdb_reader rest;
-	uint64_t count; /* of elements, or pairs, in the whole */
 };
 
 static inline uint64_t rdb_rest(const struct rdb_reader *r)
@@ -129,33 +129,35 @@ bool rdb_listpack_open(struct rdb_string *s, struct rdb_listpack *ret);
 /* The next element, as in a pack; NULL behind the last one. */
 const uint8_t *rdb_listpack_next(struct rdb_listpack *lp);
 
+enum { RDB_INTSET_HEAD_BYTES = 8 };
+
+/* Several elements in one string: a listpack, an intset, a ziplist or a zipmap. */
+struct rdb_packed {
+	uint8_t kind;
+	uint64_t count;         /* of elements in the whole; a pair is two */
+	struct rdb_listpack lp; /* what is left of a listpack, */
+	struct rdb_reader rest; /* or of the others */
+	bool is_at_value;       /* in a zipmap */
+	unsigned width;         /* of an intset's numbers */
+	int64_t number;         /* that an intset has given last; their order is not checked */
+};
+/* Checks the whole string, which is of the container that values of this kind have. May replace
+ * its bytes, as rdb_listpack_open() does. */
+bool rdb_packed_open(struct rdb_packed *z, uint8_t kind, struct rdb_string *s);
+/* Gives the elements in the order they are stored, then false. Each lies in the string or in its
+ * own `digits`, and owns nothing. */
+bool rdb_packed_next(struct rdb_packed *z, struct rdb_string *ret);
+/* Takes the next element of a RDB_HASH_LISTPACK_EX, which is there, as an expiry. */
+bool rdb_packed_expiry(struct rdb_packed *z, uint64_t *ret);
+
 /* Gets field number n of a hash. False stops the reader. */
 typedef bool (*rdb_field_fn)(void *arg, uint64_t n, const struct rdb_string *name,
 			     const struct rdb_string *value);
 /* Reads a RDB_HASH_TEMPLATE_LISTPACK or RDB_HASH_TEMPLATE_ARRAY. */
 bool rdb_template_read(struct rdb_reader *r, uint8_t kind, rdb_field_fn take, void *arg);
 
-/* The members of an intset that was read as a string. Their order is not checked. */
-struct rdb_intset {
-	const uint8_t *numbers;
-	uint64_t count;
-	unsigned width;
-};
-bool rdb_intset_open(const struct rdb_string *s, struct rdb_intset *ret);
-int64_t rdb_intset_get(const struct rdb_intset *set, uint64_t i);
-
 /* A pack as a string with a listpack. */
 void rdb_put_listpack(struct buf *out, const struct pack *pk);
-
-/* Ziplists and zipmaps, which lie in a string of their own. The open functions check the n bytes at
- * p as a whole: false, and nothing is to be read. The next ones give one element, or pair, after
- * the other, all in the order they are stored, then false. A string that they give lies in those
- * bytes or in its own `digits`, and owns nothing. */
-bool rdb_ziplist_open(struct rdb_packed *z, const uint8_t *p, uint64_t n);
-bool rdb_ziplist_next(struct rdb_packed *z, struct rdb_string *ret);
-bool rdb_zipmap_open(struct rdb_packed *z, const uint8_t *p, uint64_t n);
-bool rdb_zipmap_next(struct rdb_packed *z, struct rdb_string *ret_field,
-		     struct rdb_string *ret_value);
 
 void rdb_put_byte(struct buf *out, unsigned v);
 void rdb_put_len(struct buf *out, uint64_t len);

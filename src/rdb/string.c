@@ -66,21 +66,14 @@ void rdb_put_len(struct buf *out, uint64_t len)
 
 static bool put_int(struct buf *out, int64_t v)
 {
-	uint64_t bits = (uint64_t)v;
-	uint8_t b[5] = { 0, (uint8_t)bits, (uint8_t)(bits >> 8), (uint8_t)(bits >> 16),
-			 (uint8_t)(bits >> 24) };
-	if (v < INT32_MIN || v > INT32_MAX)
+	if (v >= INT8_MIN && v <= INT8_MAX)
+		put_le(out, (uint64_t)v << 8 | INT_8, 2);
+	else if (v >= INT16_MIN && v <= INT16_MAX)
+		put_le(out, (uint64_t)v << 8 | INT_16, 3);
+	else if (v >= INT32_MIN && v <= INT32_MAX)
+		put_le(out, (uint64_t)v << 8 | INT_32, 5);
+	else
 		return false;
-	if (v >= INT8_MIN && v <= INT8_MAX) {
-		b[0] = INT_8;
-		buf_append(out, b, 2);
-	} else if (v >= INT16_MIN && v <= INT16_MAX) {
-		b[0] = INT_16;
-		buf_append(out, b, 3);
-	} else {
-		b[0] = INT_32;
-		buf_append(out, b, 5);
-	}
 	return true;
 }
 
@@ -227,12 +220,10 @@ bool rdb_get_byte(struct rdb_reader *r, uint8_t *ret)
 
 bool rdb_get_word(struct rdb_reader *r, uint64_t *ret)
 {
-	uint64_t v = 0;
-	if (rdb_rest(r) < sizeof(v))
+	if (rdb_rest(r) < sizeof(*ret))
 		return false;
-	for (unsigned i = 0; i < sizeof(v); i++)
-		v |= (uint64_t)*r->p++ << 8 * i;
-	*ret = v;
+	*ret = get_le(r->p, sizeof(*ret));
+	r->p += sizeof(*ret);
 	return true;
 }
 
@@ -249,4 +240,23 @@ void rdb_string_fini(struct rdb_string *s)
 {
 	mem_free(s->owned);
 	s->owned = NULL;
+}
+
+/* ---- for payloads that are no values ---- */
+
+void rdb_text_write(struct buf *out, const void *bytes, uint64_t len)
+{
+	rdb_put_string(out, bytes, len);
+}
+
+bool rdb_text_read(const uint8_t **at, const uint8_t *end, uint64_t len_max, struct buf *out)
+{
+	struct rdb_reader r = { .p = *at, .end = end, .string_max = len_max };
+	struct rdb_string s;
+	bool is_read = rdb_get_string(&r, &s) && s.len <= len_max;
+	if (is_read)
+		buf_append(out, s.bytes, s.len);
+	*at = r.p;
+	rdb_string_fini(&s);
+	return is_read;
 }

@@ -18,8 +18,9 @@ static const char *ziplist(const void *bytes, size_t n)
 	uint64_t seen = 0;
 	size_t at = 0;
 	strcpy(text, "bad");
-	if (rdb_ziplist_open(&z, copy, n)) {
-		while (rdb_ziplist_next(&z, &s)) {
+	if (rdb_packed_open(&z, RDB_LIST_ZIPLIST,
+			    &(struct rdb_string){ .bytes = copy, .len = n })) {
+		while (rdb_packed_next(&z, &s)) {
 			ck_assert_uint_lt(at + s.len + 1, sizeof(text));
 			memcpy(text + at, s.bytes, s.len);
 			at += s.len;
@@ -42,8 +43,9 @@ static const char *zipmap(const void *bytes, size_t n)
 	uint64_t seen = 0;
 	size_t at = 0;
 	strcpy(text, "bad");
-	if (rdb_zipmap_open(&z, copy, n)) {
-		while (rdb_zipmap_next(&z, &field, &value)) {
+	if (rdb_packed_open(&z, RDB_HASH_ZIPMAP, &(struct rdb_string){ .bytes = copy, .len = n })) {
+		while (rdb_packed_next(&z, &field)) {
+			ck_assert(rdb_packed_next(&z, &value));
 			ck_assert_uint_lt(at + field.len + value.len + 2, sizeof(text));
 			memcpy(text + at, field.bytes, field.len);
 			at += field.len;
@@ -51,7 +53,7 @@ static const char *zipmap(const void *bytes, size_t n)
 			memcpy(text + at, value.bytes, value.len);
 			at += value.len;
 			text[at++] = ',';
-			seen++;
+			seen += 2;
 		}
 		text[at] = '\0';
 		ck_assert_uint_eq(seen, z.count);

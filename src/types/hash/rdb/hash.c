@@ -147,60 +147,18 @@ static bool read_fields(struct rdb_target *t, struct rdb_reader *r, uint8_t kind
 	return true;
 }
 
-/* The text of an element of a listpack, or no string if there is none. */
-static bool next_text(struct rdb_listpack *lp, struct rdb_string *ret)
+static bool add_packed(struct rdb_target *t, uint8_t kind, struct rdb_string *s)
 {
-	const uint8_t *at = rdb_listpack_next(lp);
-	*ret = (struct rdb_string){ 0 };
-	if (at != NULL)
-		ret->bytes = pack_text(at, ret->digits, &ret->len);
-	return at != NULL;
-}
-
-static bool next_expiry(struct rdb_listpack *lp, uint64_t *ret)
-{
-	const uint8_t *at = rdb_listpack_next(lp);
-	struct pack_value v = { .number = -1 };
-	if (at != NULL)
-		v = pack_get(at);
-	*ret = (uint64_t)v.number;
-	return v.bytes == NULL && v.number >= 0;
-}
-
-static bool read_listpack(struct rdb_target *t, struct rdb_string *s, unsigned width)
-{
-	struct rdb_listpack lp;
+	const bool has_expiry = kind == RDB_HASH_LISTPACK_EX;
+	struct rdb_packed z;
 	struct rdb_string field, value;
 	uint64_t expire_ms = 0;
-	if (!rdb_listpack_open(s, &lp) || lp.count % width != 0)
+	if (!rdb_packed_open(&z, kind, s) || z.count % (has_expiry ? 3 : 2) != 0)
 		return false;
-	for (uint64_t n = 0; next_text(&lp, &field); n++)
-		if (!next_text(&lp, &value) || (width == 3 && !next_expiry(&lp, &expire_ms)) ||
+	for (uint64_t n = 0; rdb_packed_next(&z, &field); n++)
+		if (!rdb_packed_next(&z, &value) ||
+		    (has_expiry && !rdb_packed_expiry(&z, &expire_ms)) ||
 		    !add(t, n, &field, &value, expire_ms))
-			return false;
-	return true;
-}
-
-static bool read_ziplist(struct rdb_target *t, const struct rdb_string *s)
-{
-	struct rdb_packed z;
-	struct rdb_string field, value;
-	if (!rdb_ziplist_open(&z, s->bytes, s->len) || z.count % 2 != 0)
-		return false;
-	for (uint64_t n = 0; rdb_ziplist_next(&z, &field); n++)
-		if (!rdb_ziplist_next(&z, &value) || !add(t, n, &field, &value, 0))
-			return false;
-	return true;
-}
-
-static bool read_zipmap(struct rdb_target *t, const struct rdb_string *s)
-{
-	struct rdb_packed z;
-	struct rdb_string field, value;
-	if (!rdb_zipmap_open(&z, s->bytes, s->len))
-		return false;
-	for (uint64_t n = 0; rdb_zipmap_next(&z, &field, &value); n++)
-		if (!add(t, n, &field, &value, 0))
 			return false;
 	return true;
 }
@@ -211,13 +169,7 @@ static bool read_packed(struct rdb_target *t, uint8_t kind, struct rdb_reader *r
 	uint64_t earliest;
 	if (kind == RDB_HASH_LISTPACK_EX && !rdb_get_word(r, &earliest))
 		return false;
-	bool is_good = rdb_get_string(r, &s);
-	if (is_good && kind == RDB_HASH_ZIPMAP)
-		is_good = read_zipmap(t, &s);
-	else if (is_good && kind == RDB_HASH_ZIPLIST)
-		is_good = read_ziplist(t, &s);
-	else if (is_good)
-		is_good = read_listpack(t, &s, kind == RDB_HASH_LISTPACK_EX ? 3 : 2);
+	bool is_good = rdb_get_string(r, &s) && add_packed(t, kind, &s);
 	rdb_string_fini(&s);
 	return is_good;
 }

@@ -3,8 +3,6 @@
 #include "type.h"
 #include "types/list/store/mutate_list.h"
 
-/* The form of a node of kind 18. */
-enum { NODE_PLAIN = 1, NODE_LISTPACK = 2 };
 /* Redis writes a value alone if it would not fit a listpack of this size. */
 enum { PLAIN_MIN = 8192 };
 
@@ -12,12 +10,12 @@ static void write_node(struct buf *out, const struct list_place *place)
 {
 	struct pack_value v = pack_get(place->at);
 	if (place->pack->count == 1 && v.bytes != NULL && v.len > PLAIN_MIN) {
-		rdb_put_len(out, NODE_PLAIN);
+		rdb_put_len(out, RDB_NODE_PLAIN);
 		rdb_put_len(out, v.len);
 		buf_append(out, v.bytes, v.len);
 		return;
 	}
-	rdb_put_len(out, NODE_LISTPACK);
+	rdb_put_len(out, RDB_NODE_LISTPACK);
 	rdb_put_listpack(out, place->pack);
 }
 
@@ -48,33 +46,13 @@ static bool push(struct reading *rd, const void *bytes, uint64_t len)
 	return true;
 }
 
-static bool push_value(struct reading *rd, const struct pack_value *v)
-{
-	char digits[NUM_I64_MAX];
-	if (v->bytes != NULL)
-		return push(rd, v->bytes, v->len);
-	return push(rd, digits, num_format_i64(digits, v->number));
-}
-
-static bool push_ziplist(struct reading *rd, const struct rdb_string *s)
+static bool push_packed(struct reading *rd, uint8_t kind, struct rdb_string *s)
 {
 	struct rdb_packed z;
 	struct rdb_string v;
-	bool is_good = rdb_ziplist_open(&z, s->bytes, s->len);
-	while (is_good && rdb_ziplist_next(&z, &v))
+	bool is_good = rdb_packed_open(&z, kind, s);
+	while (is_good && rdb_packed_next(&z, &v))
 		is_good = push(rd, v.bytes, v.len);
-	return is_good;
-}
-
-static bool push_listpack(struct reading *rd, struct rdb_string *s)
-{
-	struct rdb_listpack lp;
-	const uint8_t *at;
-	bool is_good = rdb_listpack_open(s, &lp);
-	while (is_good && (at = rdb_listpack_next(&lp)) != NULL) {
-		struct pack_value v = pack_get(at);
-		is_good = push_value(rd, &v);
-	}
 	return is_good;
 }
 
@@ -82,18 +60,16 @@ static bool push_listpack(struct reading *rd, struct rdb_string *s)
 static bool read_part(struct reading *rd, uint8_t kind, struct rdb_reader *r)
 {
 	struct rdb_string s;
-	uint64_t form = NODE_LISTPACK;
+	uint64_t form = RDB_NODE_LISTPACK;
 	if (kind == RDB_LIST_QUICKLIST_2 &&
-	    (!rdb_get_len(r, &form) || (form != NODE_PLAIN && form != NODE_LISTPACK)))
+	    (!rdb_get_len(r, &form) || (form != RDB_NODE_PLAIN && form != RDB_NODE_LISTPACK)))
 		return false;
 	bool is_good = rdb_get_string(r, &s);
 	if (is_good) {
-		if (kind == RDB_LIST || form == NODE_PLAIN)
+		if (kind == RDB_LIST || form == RDB_NODE_PLAIN)
 			is_good = (kind == RDB_LIST || s.len > 0) && push(rd, s.bytes, s.len);
-		else if (kind == RDB_LIST_QUICKLIST_2)
-			is_good = push_listpack(rd, &s);
 		else
-			is_good = push_ziplist(rd, &s);
+			is_good = push_packed(rd, kind, &s);
 	}
 	rdb_string_fini(&s);
 	return is_good;
@@ -129,7 +105,7 @@ static bool read_compact(struct rdb_target *t, uint8_t kind, struct rdb_reader r
 	uint64_t nodes, form;
 	return kind == RDB_LIST_QUICKLIST_2 && t->sh->list_large_bytes == 0 &&
 	       rdb_get_len(&r, &nodes) && nodes == 1 && rdb_get_len(&r, &form) &&
-	       form == NODE_LISTPACK && rdb_store_pack(t, r, shape);
+	       form == RDB_NODE_LISTPACK && rdb_store_pack(t, r, shape);
 }
 
 static const struct rdb_form forms[RDB_KIND__COUNT] = {

@@ -1,14 +1,8 @@
 /* Sets. Written as Redis 7.0 does: integers in one string, all others member by member. Read also
- * as listpacks, which Redis 7.2 writes.
- *
- *   kind 11, in a string   width (4) | number of integers (4) | integers of that width, ascending
- *
- * all in little endian. */
+ * as listpacks, which Redis 7.2 writes. */
 #include "bulkhead/base/bytes.h"
 #include "type.h"
 #include "types/set/store/mutate_set.h"
-
-enum { INTSET_HEAD_BYTES = 8 };
 
 /* ---- writing ---- */
 
@@ -34,10 +28,9 @@ static bool write_number(struct set_member *m, void *arg)
 	return true;
 }
 
-static bool write_member(struct set_member *m, void *arg)
+static bool write_member(struct set_member *m, void *out)
 {
-	const struct writing *w = arg;
-	rdb_put_string(w->out, m->bytes, m->len);
+	rdb_put_string(out, m->bytes, m->len);
 	return true;
 }
 
@@ -53,7 +46,7 @@ static void write_slice(struct buf *out, const struct entry *e, const struct rdb
 {
 	(void)whole;
 	(void)version;
-	(void)set_each(e, write_member, &(struct writing){ .out = out });
+	(void)set_each(e, write_member, out);
 }
 
 static void rdb_write_set(struct buf *out, const struct entry *e)
@@ -68,7 +61,7 @@ static void rdb_write_set(struct buf *out, const struct entry *e)
 	}
 	(void)set_each(e, widen, &w);
 	rdb_put_byte(out, RDB_SET_INTSET);
-	rdb_put_len(out, INTSET_HEAD_BYTES + n * w.width);
+	rdb_put_len(out, RDB_INTSET_HEAD_BYTES + n * w.width);
 	put_le(out, w.width, 4);
 	put_le(out, n, 4);
 	(void)set_each(e, write_number, &w);
@@ -83,9 +76,10 @@ struct reading {
 };
 
 /* False also for a member that is there already: that is a damaged value. */
-static bool add(struct reading *rd, struct set_member *m)
+static bool add(struct reading *rd, const struct rdb_string *s)
 {
-	return rdb_may_add(rd->target, rd->n++) && mut_set_add(&rd->ed, m);
+	struct set_member m = set_member_of(s->bytes, s->len);
+	return rdb_may_add(rd->target, rd->n++) && mut_set_add(&rd->ed, &m);
 }
 
 static bool read_members(struct reading *rd, struct rdb_reader *r)
@@ -97,11 +91,7 @@ static bool read_members(struct reading *rd, struct rdb_reader *r)
 	mut_set_expect(&rd->ed, n);
 	for (; n > 0; n--) {
 		struct rdb_string s;
-		bool is_good = rdb_get_string(r, &s);
-		if (is_good) {
-			struct set_member m = set_member_of(s.bytes, s.len);
-			is_good = add(rd, &m);
-		}
+		bool is_good = rdb_get_string(r, &s) && add(rd, &s);
 		rdb_string_fini(&s);
 		if (!is_good)
 			return false;
@@ -109,54 +99,17 @@ static bool read_members(struct reading *rd, struct rdb_reader *r)
 	return true;
 }
 
-bool rdb_intset_open(const struct rdb_string *s, struct rdb_intset *ret)
+static bool add_packed(struct reading *rd, uint8_t kind, struct rdb_string *s)
 {
-	if (s->len < INTSET_HEAD_BYTES)
+	struct rdb_packed z;
+	struct rdb_string member;
+	if (!rdb_packed_open(&z, kind, s))
 		return false;
-	uint64_t width = get_le(s->bytes, 4), n = get_le(s->bytes + 4, 4);
-	*ret = (struct rdb_intset){ s->bytes + INTSET_HEAD_BYTES, n, (unsigned)width };
-	return (width == sizeof(int16_t) || width == sizeof(int32_t) || width == sizeof(int64_t)) &&
-	       s->len - INTSET_HEAD_BYTES == n * width;
-}
-
-int64_t rdb_intset_get(const struct rdb_intset *set, uint64_t i)
-{
-	unsigned above = 64 - 8 * set->width;
-	return (int64_t)(get_le(set->numbers + i * set->width, set->width) << above) >> above;
-}
-
-static bool add_integers(struct reading *rd, const struct rdb_string *s)
-{
-	char digits[NUM_I64_MAX];
-	struct rdb_intset set;
-	int64_t before = 0;
-	if (!rdb_intset_open(s, &set))
-		return false;
-	mut_set_expect(&rd->ed, set.count);
-	for (uint64_t i = 0; i < set.count; i++) {
-		int64_t number = rdb_intset_get(&set, i);
-		struct set_member m = set_member_of(digits, num_format_i64(digits, number));
-		if ((i > 0 && number <= before) || !add(rd, &m))
-			return false;
-		before = number;
-	}
-	return true;
-}
-
-static bool add_listpack(struct reading *rd, struct rdb_string *s)
-{
-	struct rdb_listpack lp;
-	char digits[NUM_I64_MAX];
-	const uint8_t *at;
-	if (!rdb_listpack_open(s, &lp))
-		return false;
-	mut_set_expect(&rd->ed, lp.count);
-	while ((at = rdb_listpack_next(&lp)) != NULL) {
-		struct pack_value v = pack_get(at);
-		struct set_member m = set_member_of(v.bytes, v.len);
-		if (v.bytes == NULL)
-			m = set_member_of(digits, num_format_i64(digits, v.number));
-		if (!add(rd, &m))
+	mut_set_expect(&rd->ed, z.count);
+	for (int64_t before = 0; rdb_packed_next(&z, &member); before = z.number) {
+		const bool is_out_of_order =
+			kind == RDB_SET_INTSET && rd->n > 0 && z.number <= before;
+		if (is_out_of_order || !add(rd, &member))
 			return false;
 	}
 	return true;
@@ -165,9 +118,7 @@ static bool add_listpack(struct reading *rd, struct rdb_string *s)
 static bool read_packed(struct reading *rd, uint8_t kind, struct rdb_reader *r)
 {
 	struct rdb_string s;
-	bool is_good = rdb_get_string(r, &s);
-	if (is_good)
-		is_good = kind == RDB_SET_INTSET ? add_integers(rd, &s) : add_listpack(rd, &s);
+	bool is_good = rdb_get_string(r, &s) && add_packed(rd, kind, &s);
 	rdb_string_fini(&s);
 	return is_good;
 }

@@ -20,6 +20,9 @@
 #ifndef BULKHEAD_TYPES_STREAM_RDB_STREAM_LOCAL_H
 #define BULKHEAD_TYPES_STREAM_RDB_STREAM_LOCAL_H
 
+#include <endian.h>
+#include <string.h>
+
 #include "type.h"
 #include "types/stream/store/stream_idmp.h"
 
@@ -28,6 +31,13 @@ enum {
 	STREAM_LISTPACK_HEAD = 6, /* bytes and elements */
 	STREAM_LISTPACK_END = 0xff,
 };
+
+static inline struct stream_id rdb_stream_raw_id(const void *bytes)
+{
+	uint64_t words[2];
+	memcpy(words, bytes, sizeof(words));
+	return (struct stream_id){ be64toh(words[0]), be64toh(words[1]) };
+}
 
 bool rdb_file_pass_stream(struct rdb_file *f);
 /* rdb_file_elements() for a stream. */

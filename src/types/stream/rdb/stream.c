@@ -6,12 +6,8 @@
 
 static void put_raw_id(struct buf *out, struct stream_id id)
 {
-	uint8_t b[STREAM_RDB_ID_BYTES];
-	for (unsigned i = 0; i < 8; i++) {
-		b[i] = (uint8_t)(id.ms >> 8 * (7 - i));
-		b[8 + i] = (uint8_t)(id.seq >> 8 * (7 - i));
-	}
-	buf_append(out, b, sizeof(b));
+	const uint64_t words[2] = { htobe64(id.ms), htobe64(id.seq) };
+	buf_append(out, words, sizeof(words));
 }
 
 static void put_id(struct buf *out, struct stream_id id)
@@ -63,15 +59,9 @@ static void put_node(struct buf *out, struct stream_id first, const struct strea
 
 /* ---- groups ---- */
 
-/* A name is a string like any other, so it may be written as a number. */
-static void put_name(struct buf *out, const uint8_t *name, uint32_t len)
-{
-	rdb_put_string(out, name, len);
-}
-
 static void put_consumer(struct buf *out, const struct stream_consumer *c, uint8_t kind)
 {
-	put_name(out, c->name, c->name_len);
+	rdb_put_string(out, c->name, c->name_len);
 	rdb_put_word(out, (uint64_t)c->seen_ms);
 	if (kind >= RDB_STREAM_LISTPACKS_3)
 		rdb_put_word(out, (uint64_t)c->active_ms);
@@ -85,7 +75,7 @@ static void put_consumer(struct buf *out, const struct stream_consumer *c, uint8
 
 static void put_group(struct buf *out, const struct stream_group *g, uint8_t kind)
 {
-	put_name(out, g->name, g->name_len);
+	rdb_put_string(out, g->name, g->name_len);
 	put_id(out, g->last);
 	rdb_put_len(out, (uint64_t)g->entries_read);
 	rdb_put_len(out, g->pending.count);
@@ -104,8 +94,7 @@ static void put_group(struct buf *out, const struct stream_group *g, uint8_t kin
 	rdb_put_len(out, g->consumers.count - (unused != NULL));
 	for (struct otree_pos pos = otree_first(&g->consumers); !otree_is_end(pos);
 	     pos = otree_next(&stream_consumer_type, pos)) {
-		const struct stream_consumer *c =
-			*(struct stream_consumer **)otree_item(&stream_consumer_type, pos);
+		const struct stream_consumer *c = stream_consumer_at(pos);
 		if (c != unused)
 			put_consumer(out, c, kind);
 	}
@@ -126,10 +115,10 @@ static void put_idmp(struct buf *out, const struct stream *s)
 		const struct stream_idmp_record r = stream_idmp_at(s, IDMP_BY_PRODUCER, i);
 		if (left == 0) {
 			left = stream_idmp_count_of(s, r.producer);
-			put_name(out, r.producer.bytes, r.producer.len);
+			rdb_put_string(out, r.producer.bytes, r.producer.len);
 			rdb_put_len(out, left);
 		}
-		put_name(out, r.iid.bytes, r.iid.len);
+		rdb_put_string(out, r.iid.bytes, r.iid.len);
 		put_id(out, r.id);
 	}
 	rdb_put_len(out, s->idmp->facts.added);

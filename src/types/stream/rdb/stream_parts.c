@@ -1,6 +1,5 @@
 /* A large stream of an RDB file, part by part; see stream-local.h for the format. Memory is needed
  * for one node, and for one group's pending entries, whose consumers come after them. */
-#include <endian.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -57,22 +56,10 @@ static bool get_id(struct walk *w, struct rdb_stream_id *ret)
 
 static bool get_word(struct walk *w, uint64_t *ret)
 {
-	const uint8_t *p = rdb_file_take(w->f, sizeof(*ret));
-
-	if (!p)
+	if (!rdb_file_number(w->f, sizeof(*ret), ret))
 		return false;
-	memcpy(ret, p, sizeof(*ret));
-	*ret = le64toh(*ret);
 	rdb_file_release(w->f);
 	return true;
-}
-
-static struct stream_id raw_id(const void *bytes)
-{
-	uint64_t words[2];
-
-	memcpy(words, bytes, sizeof(words));
-	return (struct stream_id){ be64toh(words[0]), be64toh(words[1]) };
 }
 
 static bool get_raw_id(struct walk *w, struct stream_id *ret)
@@ -81,7 +68,7 @@ static bool get_raw_id(struct walk *w, struct stream_id *ret)
 
 	if (!p)
 		return false;
-	*ret = raw_id(p);
+	*ret = rdb_stream_raw_id(p);
 	rdb_file_release(w->f);
 	return true;
 }
@@ -130,8 +117,8 @@ static bool walk_node(struct walk *w, struct buf *key, struct buf *node)
 	if (w->f->is_dropping)
 		return true;
 	return (key->len == STREAM_RDB_ID_BYTES &&
-		rdb_stream_node_each(raw_id(key->data), (const uint8_t *)node->data, node->len,
-				     &w->elements, give_entry, w)) ||
+		rdb_stream_node_each(rdb_stream_raw_id(key->data), (const uint8_t *)node->data,
+				     node->len, &w->elements, give_entry, w)) ||
 	       corrupt(w);
 }
 

@@ -29,15 +29,10 @@ struct building {
 
 static bool get_raw_id(struct rdb_reader *r, struct stream_id *ret)
 {
-	struct stream_id id = { 0 };
 	if (rdb_rest(r) < STREAM_RDB_ID_BYTES)
 		return false;
-	for (unsigned i = 0; i < 8; i++) {
-		id.ms = id.ms << 8 | r->p[i];
-		id.seq = id.seq << 8 | r->p[8 + i];
-	}
+	*ret = rdb_stream_raw_id(r->p);
 	r->p += STREAM_RDB_ID_BYTES;
-	*ret = id;
 	return true;
 }
 
@@ -177,23 +172,16 @@ static bool append(void *arg, struct stream_id id, const struct stream_fields *f
 	return true;
 }
 
-static bool id_of_key(const struct rdb_string *key, struct stream_id *ret)
-{
-	struct rdb_reader r = { .p = key->bytes, .end = key->bytes + key->len };
-	return get_raw_id(&r, ret);
-}
-
 static bool read_nodes(struct building *b, struct rdb_reader *r)
 {
 	uint64_t n;
 	bool is_good = rdb_get_len(r, &n);
 	for (; is_good && n > 0; n--) {
 		struct rdb_string key, listpack = { 0 };
-		struct stream_id first;
 		is_good = rdb_get_string(r, &key) && key.len == STREAM_RDB_ID_BYTES &&
-			  id_of_key(&key, &first) && rdb_get_string(r, &listpack) &&
-			  rdb_stream_node_each(first, listpack.bytes, listpack.len, &b->elements,
-					       append, b);
+			  rdb_get_string(r, &listpack) &&
+			  rdb_stream_node_each(rdb_stream_raw_id(key.bytes), listpack.bytes,
+					       listpack.len, &b->elements, append, b);
 		rdb_string_fini(&key);
 		rdb_string_fini(&listpack);
 	}

@@ -15,9 +15,6 @@
 #include "types/zset/store/mutate_zset.h"
 
 enum {
-	SCORE_NAN = 253, /* instead of the length of a score's text */
-	SCORE_PLUS_INF = 254,
-	SCORE_MINUS_INF = 255,
 	MEMBER_BYTES_MIN = 2,  /* of a member with its score, in any kind */
 	MEMBER_OVERHEAD = 128, /* of a member in memory, tables included */
 	SCORE_TEXT_MAX = 64,
@@ -30,12 +27,9 @@ struct members {
 	uint64_t n, cap;
 };
 
-static bool members_init(struct members *m, struct rdb_target *t, const struct rdb_reader *r,
-			 uint64_t cap)
+static bool members_init(struct members *m, struct rdb_target *t, uint64_t cap)
 {
 	*m = (struct members){ .cap = cap };
-	if (cap > rdb_rest(r) / MEMBER_BYTES_MIN)
-		return false;
 	if (!rdb_may_take(t, (cap + 1) * (sizeof(*m->elements) + sizeof(*m->strings)), 0))
 		return false;
 	m->elements = mem_calloc(cap + 1, sizeof(*m->elements));
@@ -97,10 +91,10 @@ static bool text_score(const void *text, uint64_t len, double *ret)
 static bool get_text_score(struct rdb_reader *r, double *ret)
 {
 	uint8_t len;
-	if (!rdb_get_byte(r, &len) || len == SCORE_NAN)
+	if (!rdb_get_byte(r, &len) || len == RDB_SCORE_NAN)
 		return false;
-	if (len == SCORE_PLUS_INF || len == SCORE_MINUS_INF) {
-		*ret = len == SCORE_PLUS_INF ? INFINITY : -INFINITY;
+	if (len == RDB_SCORE_PLUS_INF || len == RDB_SCORE_MINUS_INF) {
+		*ret = len == RDB_SCORE_PLUS_INF ? INFINITY : -INFINITY;
 		return true;
 	}
 	if (len > rdb_rest(r) || !text_score(r->p, len, ret))
@@ -131,71 +125,30 @@ static bool get_members(struct members *m, uint8_t kind, struct rdb_reader *r)
 
 /* ---- packs ---- */
 
-static bool get_elements(struct members *m, struct rdb_listpack *lp)
-{
-	const uint8_t *at;
-	for (; (at = rdb_listpack_next(lp)) != NULL; m->n++) {
-		struct zset_element *e = &m->elements[m->n];
-		char digits[PACK_DIGITS_MAX];
-		uint64_t len;
-		e->bytes = pack_text(at, m->strings[m->n].digits, &e->len);
-		const uint8_t *score = pack_text(rdb_listpack_next(lp), digits, &len);
-		if (!text_score(score, len, &e->score))
-			return false;
-	}
-	return true;
-}
-
-static bool read_listpack(struct rdb_target *t, struct rdb_string *s)
-{
-	struct members m;
-	struct rdb_listpack lp;
-	if (!rdb_listpack_open(s, &lp) || lp.count == 0 || lp.count % 2 != 0)
-		return false;
-	const struct rdb_reader elements = { .p = lp.at, .end = lp.end };
-	bool is_good = members_init(&m, t, &elements, lp.count / 2) && get_elements(&m, &lp) &&
-		       store(t, &m);
-	members_fini(&m);
-	return is_good;
-}
-
 /* Numbers among the members are written to the strings' digits, so these are filled in place. */
-static bool get_ziplist(struct members *m, const struct rdb_string *s)
+static bool get_packed(struct members *m, struct rdb_packed *z)
 {
-	struct rdb_packed z;
 	struct rdb_string score;
-	if (!rdb_ziplist_open(&z, s->bytes, s->len))
-		return false;
-	for (; rdb_ziplist_next(&z, &m->strings[m->n]); m->n++) {
+	for (; rdb_packed_next(z, &m->strings[m->n]); m->n++) {
 		struct zset_element *e = &m->elements[m->n];
 		e->bytes = m->strings[m->n].bytes;
 		e->len = m->strings[m->n].len;
-		if (!rdb_ziplist_next(&z, &score) || !text_score(score.bytes, score.len, &e->score))
+		if (!rdb_packed_next(z, &score) || !text_score(score.bytes, score.len, &e->score))
 			return false;
 	}
 	return true;
 }
 
-static uint64_t ziplist_count(const struct rdb_string *s)
+static bool read_pack(struct rdb_target *t, uint8_t kind, struct rdb_reader *r)
 {
+	struct members m = { 0 };
+	struct rdb_string s;
 	struct rdb_packed z;
-	struct rdb_string one;
-	uint64_t n = 0;
-	if (rdb_ziplist_open(&z, s->bytes, s->len))
-		while (rdb_ziplist_next(&z, &one))
-			n++;
-	return n;
-}
-
-static bool read_ziplist(struct rdb_target *t, const struct rdb_string *s)
-{
-	struct members m;
-	const struct rdb_reader all = { .p = s->bytes, .end = s->bytes + s->len };
-	uint64_t count = ziplist_count(s);
-	bool is_good = count > 0 && members_init(&m, t, &all, count / 2 + 1) &&
-		       get_ziplist(&m, s) && store(t, &m);
-	if (count > 0)
-		members_fini(&m);
+	bool is_good = rdb_get_string(r, &s) && rdb_packed_open(&z, kind, &s) && z.count > 0 &&
+		       z.count % 2 == 0 && members_init(&m, t, z.count / 2) && get_packed(&m, &z) &&
+		       store(t, &m);
+	members_fini(&m);
+	rdb_string_fini(&s);
 	return is_good;
 }
 
@@ -236,24 +189,15 @@ static void rdb_write_zset(struct buf *out, const struct entry *e)
 	}
 }
 
-static bool read_pack(struct rdb_target *t, uint8_t kind, struct rdb_reader *r)
-{
-	struct rdb_string s;
-	bool is_good = rdb_get_string(r, &s) &&
-		       (kind == RDB_ZSET_LISTPACK ? read_listpack(t, &s) : read_ziplist(t, &s));
-	rdb_string_fini(&s);
-	return is_good;
-}
-
 static bool rdb_read_zset(struct rdb_target *t, uint8_t kind, struct rdb_reader *r)
 {
 	struct members m;
 	uint64_t n;
 	if (kind == RDB_ZSET_LISTPACK || kind == RDB_ZSET_ZIPLIST)
 		return read_pack(t, kind, r);
-	if (!rdb_get_len(r, &n))
+	if (!rdb_get_len(r, &n) || n > rdb_rest(r) / MEMBER_BYTES_MIN)
 		return false;
-	bool is_good = members_init(&m, t, r, n) && get_members(&m, kind, r) && store(t, &m);
+	bool is_good = members_init(&m, t, n) && get_members(&m, kind, r) && store(t, &m);
 	members_fini(&m);
 	return is_good;
 }

@@ -1,5 +1,8 @@
-/* The containers of old RDB files: ziplists, in which Redis before 7.0 kept small lists, hashes and
- * sorted sets, and zipmaps, its hashes before 2.6. They are read, never written.
+/* The elements of small collections, whatever their container. Listpacks are in listpack.c. Redis
+ * before 7.0 kept lists, hashes and sorted sets in ziplists, and before 2.6 hashes in zipmaps.
+ * Those two are read, never written.
+ *
+ *   intset    width (4) | number of integers (4) | integers of that width, ascending
  *
  *   ziplist   bytes (4) | offset of the last element (4) | elements (2) | element … | 0xff
  *   element   size of the element before it | encoding | data
@@ -52,6 +55,13 @@ static bool take_size(struct rdb_reader *r, uint64_t *ret)
 		return false;
 	*ret = get_le(p, 4);
 	return true;
+}
+
+/* The sign is in the top bit of the bytes. */
+static int64_t get_signed(const uint8_t *p, unsigned bytes)
+{
+	unsigned above = 64 - 8 * bytes;
+	return (int64_t)(get_le(p, bytes) << above) >> above;
 }
 
 /* ---- ziplists ---- */
@@ -107,9 +117,7 @@ static bool take_number(struct rdb_reader *r, unsigned head, struct rdb_string *
 	}
 	if (!take(r, bytes, &p))
 		return false;
-	/* The sign is in the top bit of what was taken. */
-	unsigned above = 64 - 8 * bytes;
-	set_number(ret, (int64_t)(get_le(p, bytes) << above) >> above);
+	set_number(ret, get_signed(p, bytes));
 	return true;
 }
 
@@ -123,73 +131,119 @@ static bool take_element(struct rdb_reader *r, uint64_t *ret_before, struct rdb_
 	return *p < 0xc0 ? take_long_text(r, *p, ret) : take_number(r, *p, ret);
 }
 
-bool rdb_ziplist_open(struct rdb_packed *z, const uint8_t *p, uint64_t n)
+static bool open_ziplist(struct rdb_packed *z, const uint8_t *p, uint64_t n)
 {
-	struct rdb_reader r = { .p = p + ZIPLIST_HEAD_BYTES, .end = p + n - 1 };
-	uint64_t count = 0, size = 0;
 	if (n <= ZIPLIST_HEAD_BYTES || get_le(p, 4) != n || p[n - 1] != END)
 		return false;
-	const uint8_t *last = r.p;
-	while (r.p < r.end) {
-		struct rdb_string element = { 0 };
+	z->rest = (struct rdb_reader){ .p = p + ZIPLIST_HEAD_BYTES, .end = p + n - 1 };
+
+	const uint8_t *last = z->rest.p;
+	uint64_t size = 0;
+	for (struct rdb_reader r = z->rest; r.p < r.end; z->count++) {
+		struct rdb_string element;
 		uint64_t before;
 		last = r.p;
 		if (!take_element(&r, &before, &element) || before != size)
 			return false;
 		size = (uint64_t)(r.p - last);
-		count++;
 	}
-	uint64_t told = get_le(p + 8, 2);
-	if (get_le(p + 4, 4) != (uint64_t)(last - p) ||
-	    (told != ZIPLIST_COUNT_UNKNOWN && told != count))
-		return false;
-	*z = (struct rdb_packed){ .rest = { .p = p + ZIPLIST_HEAD_BYTES, .end = p + n - 1 },
-				  .count = count };
-	return true;
-}
 
-bool rdb_ziplist_next(struct rdb_packed *z, struct rdb_string *ret)
-{
-	uint64_t before;
-	if (z->rest.p == z->rest.end)
-		return false;
-	*ret = (struct rdb_string){ 0 };
-	return take_element(&z->rest, &before, ret);
+	uint64_t told = get_le(p + 8, 2);
+	return get_le(p + 4, 4) == (uint64_t)(last - p) &&
+	       (told == ZIPLIST_COUNT_UNKNOWN || told == z->count);
 }
 
 /* ---- zipmaps ---- */
 
-static bool take_pair(struct rdb_reader *r, struct rdb_string *field, struct rdb_string *value)
+static bool take_field_or_value(struct rdb_reader *r, bool is_value, struct rdb_string *ret)
 {
 	uint64_t len;
 	const uint8_t *spare;
-	return take_size(r, &len) && take_text(r, len, field) && take_size(r, &len) &&
-	       take(r, 1, &spare) && take_text(r, len, value) && take(r, *spare, &spare);
+	if (!take_size(r, &len))
+		return false;
+	if (!is_value)
+		return take_text(r, len, ret);
+	return take(r, 1, &spare) && take_text(r, len, ret) && take(r, *spare, &spare);
 }
 
-bool rdb_zipmap_open(struct rdb_packed *z, const uint8_t *p, uint64_t n)
+static bool open_zipmap(struct rdb_packed *z, const uint8_t *p, uint64_t n)
 {
 	if (n < 2 || p[n - 1] != END)
 		return false;
-	struct rdb_reader r = { .p = p + 1, .end = p + n - 1 };
-	uint64_t count = 0;
-	while (r.p < r.end) {
-		struct rdb_string field = { 0 }, value = { 0 };
-		if (!take_pair(&r, &field, &value))
+	z->rest = (struct rdb_reader){ .p = p + 1, .end = p + n - 1 };
+	for (struct rdb_reader r = z->rest; r.p < r.end; z->count += 2) {
+		struct rdb_string text;
+		if (!take_field_or_value(&r, false, &text) || !take_field_or_value(&r, true, &text))
 			return false;
-		count++;
 	}
-	if (p[0] < ZIPMAP_COUNT_UNKNOWN && p[0] != count)
-		return false;
-	*z = (struct rdb_packed){ .rest = { .p = p + 1, .end = p + n - 1 }, .count = count };
-	return true;
+	return p[0] >= ZIPMAP_COUNT_UNKNOWN || p[0] == z->count / 2;
 }
 
-bool rdb_zipmap_next(struct rdb_packed *z, struct rdb_string *ret_field,
-		     struct rdb_string *ret_value)
+/* ---- intsets ---- */
+
+static bool open_intset(struct rdb_packed *z, const uint8_t *p, uint64_t n)
 {
+	if (n < RDB_INTSET_HEAD_BYTES)
+		return false;
+	z->width = (unsigned)get_le(p, 4);
+	z->count = get_le(p + 4, 4);
+	z->rest = (struct rdb_reader){ .p = p + RDB_INTSET_HEAD_BYTES, .end = p + n };
+	return (z->width == sizeof(int16_t) || z->width == sizeof(int32_t) ||
+		z->width == sizeof(int64_t)) &&
+	       rdb_rest(&z->rest) == z->count * z->width;
+}
+
+/* ---- all containers ---- */
+
+bool rdb_packed_open(struct rdb_packed *z, uint8_t kind, struct rdb_string *s)
+{
+	*z = (struct rdb_packed){ .kind = kind };
+	switch (kind) {
+	case RDB_SET_INTSET:
+		return open_intset(z, s->bytes, s->len);
+	case RDB_HASH_ZIPMAP:
+		return open_zipmap(z, s->bytes, s->len);
+	case RDB_LIST_ZIPLIST:
+	case RDB_LIST_QUICKLIST:
+	case RDB_ZSET_ZIPLIST:
+	case RDB_HASH_ZIPLIST:
+		return open_ziplist(z, s->bytes, s->len);
+	default:
+		if (!rdb_listpack_open(s, &z->lp))
+			return false;
+		z->count = z->lp.count;
+		return true;
+	}
+}
+
+bool rdb_packed_next(struct rdb_packed *z, struct rdb_string *ret)
+{
+	const uint8_t *at = rdb_listpack_next(&z->lp);
+	uint64_t before;
+	ret->owned = NULL;
+	if (at != NULL) {
+		ret->bytes = pack_text(at, ret->digits, &ret->len);
+		return true;
+	}
 	if (z->rest.p == z->rest.end)
 		return false;
-	*ret_field = *ret_value = (struct rdb_string){ 0 };
-	return take_pair(&z->rest, ret_field, ret_value);
+	switch (z->kind) {
+	case RDB_SET_INTSET:
+		z->number = get_signed(z->rest.p, z->width);
+		z->rest.p += z->width;
+		set_number(ret, z->number);
+		return true;
+	case RDB_HASH_ZIPMAP:
+		z->is_at_value = !z->is_at_value;
+		return take_field_or_value(&z->rest, !z->is_at_value, ret);
+	default:
+		return take_element(&z->rest, &before, ret);
+	}
+}
+
+bool rdb_packed_expiry(struct rdb_packed *z, uint64_t *ret)
+{
+	const struct pack_value v = pack_get(rdb_listpack_next(&z->lp));
+	*ret = (uint64_t)v.number;
+	return v.bytes == NULL && v.number >= 0;
 }
