@@ -156,6 +156,9 @@ void hash_take(struct shard *sh, struct hash *h, const void *field, uint64_t len
 /* Changes the expiry of the field, which is there. */
 void hash_retime(struct shard *sh, struct hash *h, const void *field, uint64_t len,
 		 uint64_t expire_ms);
+/* hash_each() for a value that need not be in an entry. */
+void hash_value_each(enum value_encoding encoding, const void *value, uint64_t now_ms,
+		     hash_visit_fn visit, void *arg);
 uint64_t hash_fields(const struct hash *h);
 uint64_t hash_earliest(const struct hash *h);
 /* Some field with the earliest expiry; there is one. */

@@ -144,23 +144,35 @@ static void visit_pack(const struct hash *h, const struct visit *v)
 	}
 }
 
+static uint64_t scan(const struct hash *h, uint64_t cursor, struct visit *v)
+{
+	if (h->encoding == ENCODING_HASHTABLE)
+		return dict_scan(&((struct hash_table *)h->value)->fields, cursor, visit_field, v);
+	visit_pack(h, v);
+	return 0;
+}
+
 uint64_t hash_scan(const struct entry *e, uint64_t now_ms, uint64_t cursor, hash_visit_fn visit,
 		   void *arg)
 {
 	struct hash h = hash_of(e);
-	struct visit v = { .now_ms = now_ms, .visit = visit, .arg = arg };
-	if (h.encoding == ENCODING_HASHTABLE)
-		return dict_scan(&((struct hash_table *)h.value)->fields, cursor, visit_field, &v);
-	visit_pack(&h, &v);
-	return 0;
+	return scan(&h, cursor, &(struct visit){ now_ms, visit, arg });
+}
+
+void hash_value_each(enum value_encoding encoding, const void *value, uint64_t now_ms,
+		     hash_visit_fn visit, void *arg)
+{
+	const struct hash h = { .encoding = (uint8_t)encoding, .value = (void *)value };
+	struct visit v = { now_ms, visit, arg };
+	uint64_t cursor = 0;
+	do {
+		cursor = scan(&h, cursor, &v);
+	} while (cursor != 0);
 }
 
 void hash_each(const struct entry *e, uint64_t now_ms, hash_visit_fn visit, void *arg)
 {
-	uint64_t cursor = 0;
-	do {
-		cursor = hash_scan(e, now_ms, cursor, visit, arg);
-	} while (cursor != 0);
+	hash_value_each(entry_encoding(e), entry_value(e), now_ms, visit, arg);
 }
 
 /* ---- places ---- */

@@ -28,6 +28,13 @@ static void digest_field(const struct hash_item *item, void *arg)
 	value_digest_member(d->sum, item->field, item->field_len, d->text.data, d->text.len);
 }
 
+static void digest(enum value_encoding encoding, const void *value, uint8_t sum[VALUE_DIGEST_BYTES])
+{
+	struct digest d = { .sum = sum };
+	hash_value_each(encoding, value, HASH_EVERY, digest_field, &d);
+	buf_free(&d.text);
+}
+
 struct telling {
 	struct shard *sh;
 	const struct effect *base;
@@ -50,39 +57,20 @@ static void emit_field(const struct hash_item *item, void *arg)
 
 /* ---- packs ---- */
 
-static void pack_each(const void *value, unsigned width, hash_visit_fn visit, void *arg)
-{
-	const struct pack *pk = value;
-	const uint8_t *at = NULL;
-	while ((at = hash_pack_next(pk, width, at)) != NULL) {
-		struct hash_item item;
-		hash_pack_item(pk, width, at, &item);
-		visit(&item, arg);
-	}
-}
-
 static void *pack_copy(struct shard *sh, const void *value)
 {
 	const struct pack *pk = value;
 	return pack_create_from(sh, (const uint8_t *)pk + pk->begin, pack_bytes(pk), pk->count);
 }
 
-static void pack_digest(const void *value, unsigned width, uint8_t sum[VALUE_DIGEST_BYTES])
-{
-	struct digest d = { .sum = sum };
-	buf_init(&d.text);
-	pack_each(value, width, digest_field, &d);
-	buf_free(&d.text);
-}
-
 static void digest_pairs(const void *value, uint8_t sum[VALUE_DIGEST_BYTES])
 {
-	pack_digest(value, 2, sum);
+	digest(ENCODING_LISTPACK, value, sum);
 }
 
 static void digest_triples(const void *value, uint8_t sum[VALUE_DIGEST_BYTES])
 {
-	pack_digest(value, 3, sum);
+	digest(ENCODING_LISTPACK_EX, value, sum);
 }
 
 static bool pack_check_fields(struct value_check *c, const void *value, unsigned width,
@@ -127,13 +115,13 @@ static bool check_triples(struct value_check *c, const void *value, const char *
 static void emit_pairs(struct shard *sh, const struct effect *base, const void *value)
 {
 	struct telling t = { .sh = sh, .base = base };
-	pack_each(value, 2, emit_field, &t);
+	hash_value_each(ENCODING_LISTPACK, value, HASH_EVERY, emit_field, &t);
 }
 
 static void emit_triples(struct shard *sh, const struct effect *base, const void *value)
 {
 	struct telling t = { .sh = sh, .base = base };
-	pack_each(value, 3, emit_field, &t);
+	hash_value_each(ENCODING_LISTPACK_EX, value, HASH_EVERY, emit_field, &t);
 }
 
 static const struct value_ops value_ops_hash_pack = {
@@ -155,14 +143,6 @@ static const struct value_ops value_ops_hash_pack_ex = {
 };
 
 /* ---- tables ---- */
-
-static void table_each(const struct hash_table *t, void (*visit)(void *field, void *arg), void *arg)
-{
-	uint64_t cursor = 0;
-	do {
-		cursor = dict_scan(&t->fields, cursor, visit, arg);
-	} while (cursor != 0);
-}
 
 static uint64_t table_blocks(const void *value)
 {
@@ -239,32 +219,15 @@ static void *table_copy(struct shard *sh, const void *value)
 	return hash_table_copy(sh, value, head->has_dots);
 }
 
-static void digest_of_field(void *field, void *arg)
-{
-	struct hash_item item;
-	hash_table_item(field, &item);
-	digest_field(&item, arg);
-}
-
 static void table_digest(const void *value, uint8_t sum[VALUE_DIGEST_BYTES])
 {
-	struct digest d = { .sum = sum };
-	buf_init(&d.text);
-	table_each(value, digest_of_field, &d);
-	buf_free(&d.text);
-}
-
-static void emit_of_field(void *field, void *arg)
-{
-	struct hash_item item;
-	hash_table_item(field, &item);
-	emit_field(&item, arg);
+	digest(ENCODING_HASHTABLE, value, sum);
 }
 
 static void table_emit(struct shard *sh, const struct effect *base, const void *value)
 {
 	struct telling t = { .sh = sh, .base = base };
-	table_each(value, emit_of_field, &t);
+	hash_value_each(ENCODING_HASHTABLE, value, HASH_EVERY, emit_field, &t);
 }
 
 /* ---- the check of a table ---- */

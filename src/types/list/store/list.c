@@ -216,25 +216,18 @@ bool list_seek(const struct entry *e, int64_t index, struct list_place *ret)
 			    ret);
 }
 
-struct list_place list_place_in(struct shard *sh, const struct pack *pk, const struct list *list,
-				uint64_t count, uint64_t index)
+struct list_place list_place_at(struct shard *sh, const struct entry *e, uint64_t index)
 {
 	struct list_place place = { .index = index };
+	const uint64_t count = list_count(e);
 	BH_ASSERT(index < count);
-	if (list == NULL) {
-		enter(&place, NULL, pk, index);
+	if (entry_encoding(e) == ENCODING_LISTPACK) {
+		enter(&place, NULL, entry_value(e), index);
 	} else {
-		const struct spot s = point_at(sh, list, count, index);
+		const struct spot s = point_at(sh, entry_value(e), count, index);
 		enter(&place, s.node, s.node->pack, s.offset);
 	}
 	return place;
-}
-
-struct list_place list_place_at(struct shard *sh, const struct entry *e, uint64_t index)
-{
-	const void *value = entry_value(e);
-	const bool is_pack = entry_encoding(e) == ENCODING_LISTPACK;
-	return list_place_in(sh, value, is_pack ? NULL : value, list_count(e), index);
 }
 
 /* The first node gets no mark: it is freed when the list becomes one pack. */

@@ -53,9 +53,6 @@ bool list_seek_in(const struct pack *pk, const struct list *list, uint64_t count
 /* Returns an element that is there. Within a transaction, this and mut_list_remove() also walk from
  * the element sought last, so edits in order take linear time. The list is this shard's. */
 struct list_place list_place_at(struct shard *sh, const struct entry *e, uint64_t index);
-/* The same in a list that may be in the middle of a change. */
-struct list_place list_place_in(struct shard *sh, const struct pack *pk, const struct list *list,
-				uint64_t count, uint64_t index);
 struct list_mark list_mark_at(const struct entry *e, const struct list_place *place);
 /* At `index`, so many elements were removed and then so many inserted. */
 void list_mark_follow(struct list_mark *mark, uint64_t index, uint64_t removed, uint64_t inserted);

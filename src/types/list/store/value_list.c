@@ -10,13 +10,15 @@ enum { BLOCKS_PER_NODE = 2 };
 
 /* --- packs ------------------------------------------------------------------------------------ */
 
-static struct pack *copy_pack(struct shard *sh, const struct pack *pk)
+static void *copy_pack(struct shard *sh, const void *value)
 {
+	const struct pack *pk = value;
 	return pack_create_from(sh, pack_first(pk), pack_bytes(pk), pk->count);
 }
 
-static void digest_pack(const struct pack *pk, uint8_t sum[VALUE_DIGEST_BYTES])
+static void digest_pack(const void *value, uint8_t sum[VALUE_DIGEST_BYTES])
 {
+	const struct pack *pk = value;
 	char digits[PACK_DIGITS_MAX];
 	uint64_t len;
 	struct list_place place;
@@ -27,11 +29,11 @@ static void digest_pack(const struct pack *pk, uint8_t sum[VALUE_DIGEST_BYTES])
 	}
 }
 
-static bool check_pack(struct value_check *c, const struct pack *pk, const char **ret_why)
+static bool check_pack(struct value_check *c, const void *value, const char **ret_why)
 {
-	if (!c->claim(c, pk, sizeof(*pk)))
+	if (!c->claim(c, value, sizeof(struct pack)))
 		return false;
-	if (id_pack_verify_any(pk, arena_usable(c->sh, pk)))
+	if (id_pack_verify_any(value, arena_usable(c->sh, value)))
 		return true;
 	*ret_why = "a damaged or empty pack of a list";
 	return false;
@@ -59,21 +61,6 @@ static struct effect insertion(const struct effect *base)
 
 /* --- one pack --------------------------------------------------------------------------------- */
 
-static void *pack_value_copy(struct shard *sh, const void *value)
-{
-	return copy_pack(sh, value);
-}
-
-static void pack_value_digest(const void *value, uint8_t sum[VALUE_DIGEST_BYTES])
-{
-	digest_pack(value, sum);
-}
-
-static bool pack_value_check(struct value_check *c, const void *value, const char **ret_why)
-{
-	return check_pack(c, value, ret_why);
-}
-
 static void pack_value_emit(struct shard *sh, const struct effect *base, const void *value)
 {
 	struct effect effect = insertion(base);
@@ -96,8 +83,8 @@ static void *pack_value_encode(struct shard *sh, unsigned db, void *value)
 }
 
 static const struct value_ops value_ops_list_pack = {
-	ONE_BLOCK_METHODS(pack_value_copy, pack_value_digest, pack_value_check, pack_value_emit,
-			  image_of_pack, image_to_pack),
+	ONE_BLOCK_METHODS(copy_pack, digest_pack, check_pack, pack_value_emit, image_of_pack,
+			  image_to_pack),
 	.decode = pack_value_decode,
 	.encode = pack_value_encode,
 };

@@ -345,48 +345,28 @@ static void tell_removal(struct set_edit *ed, const struct set_member *m)
 	ed->has_changed = true;
 }
 
-static bool remove_from_intset(struct set_edit *ed, struct set_member *m)
+static void remove_at(struct set_edit *ed, struct set_member *m, const struct set_place *place)
 {
-	uint32_t index;
-	if (!set_member_number(m) || !intset_find(ed->value, m->number, &index))
-		return false;
 	tell_removal(ed, m);
-	drop_from_intset(ed, index);
-	return true;
-}
-
-static bool remove_from_pack(struct set_edit *ed, struct set_member *m)
-{
-	const uint8_t *at = set_pack_find(ed->value, m);
-	if (at == NULL)
-		return false;
-	tell_removal(ed, m);
-	drop_from_pack(ed, at);
-	return true;
-}
-
-static bool remove_from_table(struct set_edit *ed, struct set_member *m)
-{
-	struct set_item *item = set_table_find(ed->value, m);
-	if (item == NULL)
-		return false;
-	tell_removal(ed, m);
-	set_table_remove(ed->sh, ed->value, set_member_hash(m), item);
-	return true;
+	switch (ed->encoding) {
+	case ENCODING_INTSET:
+		drop_from_intset(ed, place->index);
+		break;
+	case ENCODING_LISTPACK:
+		drop_from_pack(ed, place->at);
+		break;
+	default:
+		set_table_remove(ed->sh, ed->value, set_member_hash(m), place->item);
+	}
 }
 
 bool mut_set_remove(struct set_edit *ed, struct set_member *m)
 {
-	if (mut_set_count(ed) == 0)
+	struct set_place place = { 0 };
+	if (mut_set_count(ed) == 0 || !set_value_find(ed->encoding, ed->value, m, &place))
 		return false;
-	switch (ed->encoding) {
-	case ENCODING_INTSET:
-		return remove_from_intset(ed, m);
-	case ENCODING_LISTPACK:
-		return remove_from_pack(ed, m);
-	default:
-		return remove_from_table(ed, m);
-	}
+	remove_at(ed, m, &place);
+	return true;
 }
 
 static bool pop_one(struct set_edit *ed, set_visit_fn visit, void *arg)
@@ -396,17 +376,7 @@ static bool pop_one(struct set_edit *ed, set_visit_fn visit, void *arg)
 	struct set_member m = set_place_member(ed->encoding, ed->value, &place, digits);
 	if (!visit(&m, arg))
 		return false;
-	tell_removal(ed, &m);
-	switch (ed->encoding) {
-	case ENCODING_INTSET:
-		drop_from_intset(ed, place.index);
-		break;
-	case ENCODING_LISTPACK:
-		drop_from_pack(ed, place.at);
-		break;
-	default:
-		set_table_remove(ed->sh, ed->value, set_member_hash(&m), place.item);
-	}
+	remove_at(ed, &m, &place);
 	return true;
 }
 

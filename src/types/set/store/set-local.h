@@ -94,6 +94,8 @@ struct set_place {
 	const uint8_t *at;
 	struct set_item *item;
 };
+bool set_value_find(enum value_encoding encoding, const void *value, struct set_member *m,
+		    struct set_place *ret);
 struct set_place set_value_random(struct shard *sh, enum value_encoding encoding,
 				  const void *value);
 struct set_member set_place_member(enum value_encoding encoding, const void *value,
@@ -103,7 +105,6 @@ const uint8_t *set_pack_find(const struct pack *pk, const struct set_member *m);
 
 /* ---- methods for value_set.c ---- */
 
-bool set_defrag(struct defrag *d, void *value);
 uint64_t intset_direct_bytes(const struct read_entry *e);
 bool set_direct_count(const struct read_entry *e, uint64_t *ret);
 extern const struct element_ops set_elements;

@@ -62,6 +62,21 @@ const uint8_t *set_pack_find(const struct pack *pk, const struct set_member *m)
 	return pack_find(pk, pack_first(pk), 0, m->bytes, m->len);
 }
 
+bool set_value_find(enum value_encoding encoding, const void *value, struct set_member *m,
+		    struct set_place *ret)
+{
+	switch (encoding) {
+	case ENCODING_INTSET:
+		return set_member_number(m) && intset_find(value, m->number, &ret->index);
+	case ENCODING_LISTPACK:
+		ret->at = set_pack_find(value, m);
+		return ret->at != NULL;
+	default:
+		ret->item = set_table_find(value, m);
+		return ret->item != NULL;
+	}
+}
+
 static bool each_of_intset(const struct intset *set, set_visit_fn visit, void *arg)
 {
 	char digits[NUM_I64_MAX];
@@ -134,22 +149,8 @@ bool set_each(const struct entry *e, set_visit_fn visit, void *arg)
 
 bool set_holds(const struct entry *e, struct set_member *m)
 {
-	uint32_t index;
-	switch (entry_encoding(e)) {
-	case ENCODING_INTSET:
-		return set_member_number(m) && intset_find(entry_value(e), m->number, &index);
-	case ENCODING_LISTPACK:
-		return set_pack_find(entry_value(e), m) != NULL;
-	default:
-		return set_table_find(entry_value(e), m) != NULL;
-	}
-}
-
-static bool always(struct set_member *m, void *arg)
-{
-	const struct walk *w = arg;
-	(void)w->visit(m, w->arg);
-	return true;
+	struct set_place place;
+	return set_value_find(entry_encoding(e), entry_value(e), m, &place);
 }
 
 uint64_t set_scan(const struct entry *e, uint64_t cursor, set_visit_fn visit, void *arg)
@@ -157,10 +158,9 @@ uint64_t set_scan(const struct entry *e, uint64_t cursor, set_visit_fn visit, vo
 	struct walk w = { .visit = visit, .arg = arg };
 	if (entry_encoding(e) == ENCODING_HASHTABLE) {
 		const struct set_table *t = entry_value(e);
-		struct walk items = { .visit = always, .arg = &w };
-		return dict_scan(&t->dict, cursor, visit_item, &items);
+		return dict_scan(&t->dict, cursor, visit_item, &w);
 	}
-	(void)set_each(e, always, &w);
+	(void)set_each(e, visit, arg);
 	return 0;
 }
 

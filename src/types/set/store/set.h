@@ -44,8 +44,8 @@ bool set_holds(const struct entry *e, struct set_member *m);
 typedef bool (*set_visit_fn)(struct set_member *m, void *arg);
 /* Every member once; integers of an intset in ascending order. False if it was ended. */
 bool set_each(const struct entry *e, set_visit_fn visit, void *arg);
-/* One step of an iteration as dict_scan() does it; what is one block is visited as a whole. What
- * `visit` answers does not matter. */
+/* One step of an iteration as dict_scan() does it; what is one block is visited as a whole. `visit`
+ * must return true. */
 uint64_t set_scan(const struct entry *e, uint64_t cursor, set_visit_fn visit, void *arg);
 /* Any member, all equally likely; the text of a number is written to `digits`. */
 struct set_member set_random(struct shard *sh, const struct entry *e, char digits[NUM_I64_MAX]);

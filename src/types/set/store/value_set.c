@@ -1,4 +1,5 @@
 /* Sets, for whoever treats values of all types alike. */
+#include "reclaim/defrag-local.h"
 #include "types/set/store/set-local.h"
 
 #include "bulkhead/store/arena.h"
@@ -96,9 +97,7 @@ static void *intset_from(struct shard *sh, const struct image *image)
 	memcpy(&head, image->bytes, sizeof(head));
 	if (!intset_is_plain(&head) || image->len != intset_bytes(&head))
 		return NULL;
-	void *set = arena_alloc(sh, image->len);
-	memcpy(set, image->bytes, image->len);
-	return set;
+	return copy_block(sh, image->bytes, image->len);
 }
 
 static const struct value_ops value_ops_set_intset = {
@@ -235,6 +234,18 @@ static bool check_table(struct value_check *c, const void *value, const char **r
 static void emit_table(struct shard *sh, const struct effect *base, const void *value)
 {
 	emit(sh, base, ENCODING_HASHTABLE, value);
+}
+
+static void *move_set_item(struct defrag *d, void *item, void *arg)
+{
+	(void)arg;
+	return defrag_block(d, item);
+}
+
+static bool set_defrag(struct defrag *d, void *value)
+{
+	struct set_table *t = value;
+	return defrag_dict(d, &t->dict, &d->value.position, move_set_item, NULL);
 }
 
 static const struct value_ops value_ops_set_table = {

@@ -104,8 +104,7 @@ static void reply_consumers(struct exec *x, const struct stream_group *g)
 	size_t at = x->reply->len, n = 0;
 	for (struct otree_pos pos = otree_first(&g->consumers); !otree_is_end(pos);
 	     pos = otree_next(&stream_consumer_type, pos)) {
-		const struct stream_consumer *c =
-			*(struct stream_consumer **)otree_item(&stream_consumer_type, pos);
+		const struct stream_consumer *c = stream_consumer_at(pos);
 		if (c->pending.count == 0 || stream_consumer_is_released(c))
 			continue;
 		if (!exec_may_reply(x, c->name_len + PENDING_REPLY_BYTES))

@@ -94,8 +94,7 @@ void stream_tell_group(struct effect_sink *to, const struct effect *base,
 	to->emit(to, &effect);
 	for (struct otree_pos pos = otree_first(&g->consumers); !otree_is_end(pos);
 	     pos = otree_next(&stream_consumer_type, pos)) {
-		const struct stream_consumer *c =
-			*(struct stream_consumer **)otree_item(&stream_consumer_type, pos);
+		const struct stream_consumer *c = stream_consumer_at(pos);
 		effect = group_effect(base, EFFECT_CONSUMER_SET, g, c);
 		effect.expire_ms = (uint64_t)c->seen_ms;
 		effect.offset = (uint64_t)c->active_ms + 1;

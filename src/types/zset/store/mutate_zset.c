@@ -153,18 +153,23 @@ static bool pack_fits(const struct shard *sh, uint64_t members, uint64_t bytes, 
 	       longest <= sh->limits.zset_listpack_value && bytes <= PACK_COLLECTION_BYTES_MAX;
 }
 
-/* The entry gets the pack, which may have moved. */
-static void set_pack(struct target *t, const struct pack *before, struct pack *pk)
+/* The entry gets the block, to which its value has moved. */
+static void set_block(struct target *t, void *block)
 {
-	if (pk == before && t->dots == entry_dots(t->e)) {
-		mut_renew(t->sh, t->e);
-		return;
-	}
 	struct entry_plan plan = entry_plan_of(t->e);
-	plan.block = pk;
+	plan.block = block;
 	plan.dots = t->dots;
 	plan.has_moved_old = true;
 	t->e = mut_place(t->sh, t->db, t->k, t->e, &plan);
+}
+
+/* The entry gets the pack, which may have moved. */
+static void set_pack(struct target *t, const struct pack *before, struct pack *pk)
+{
+	if (pk == before && t->dots == entry_dots(t->e))
+		mut_renew(t->sh, t->e);
+	else
+		set_block(t, pk);
 }
 
 static struct zset *tree_of_pack(struct shard *sh, const struct pack *pk,
@@ -405,8 +410,8 @@ static void tree_remove(struct shard *sh, struct zset *z, struct zset_member *m,
 	arena_free(sh, m);
 }
 
-/* The key goes with the members that it has left, n from `rank` on. */
-static void discard(struct target *t, uint64_t rank, uint64_t n)
+/* Tells of the removal of n members from `rank` on, under a new stamp. */
+static void emit_removals(const struct target *t, uint64_t rank, uint64_t n)
 {
 	struct zset_iter it;
 	struct zset_element element;
@@ -414,6 +419,12 @@ static void discard(struct target *t, uint64_t rank, uint64_t n)
 	zset_iter_init(&it, t->e, rank, false);
 	for (; t->sh->sink != NULL && n > 0 && zset_iter_next(&it, &element); n--)
 		emit(t, EFFECT_ZSET_REMOVE, &element);
+}
+
+/* The key goes with the members that it has left, n from `rank` on. */
+static void discard(struct target *t, uint64_t rank, uint64_t n)
+{
+	emit_removals(t, rank, n);
 	mut_discard(t->sh, t->db, t->k, t->e);
 	notify(t->sh, t->db, t->k, NOTIFY_GENERIC, "del");
 	t->e = NULL;
@@ -448,22 +459,12 @@ struct entry *mut_zset_remove(struct shard *sh, unsigned db, const struct key *k
 static void pack_remove_range(struct target *t, uint64_t rank, uint64_t n)
 {
 	struct pack *pk = entry_value(t->e), *before = pk;
-	struct zset_iter it;
-	struct zset_element element;
-	mut_renew(t->sh, t->e);
-	zset_iter_init(&it, t->e, rank, false);
-	for (uint64_t i = 0; t->sh->sink != NULL && i < n; i++)
-		if (zset_iter_next(&it, &element))
-			emit(t, EFFECT_ZSET_REMOVE, &element);
+	emit_removals(t, rank, n);
 	pack_remove_pairs(t, &pk, pack_at(pk, (int64_t)rank * 2), (uint32_t)n);
 	if (pk == before && t->dots == entry_dots(t->e))
 		return;
-	struct entry_plan plan = entry_plan_of(t->e);
 	uint64_t stamp = t->e->stamp;
-	plan.block = pk;
-	plan.dots = t->dots;
-	plan.has_moved_old = true;
-	t->e = mut_place(t->sh, t->db, t->k, t->e, &plan);
+	set_block(t, pk);
 	t->e->stamp = stamp; /* that of the effects */
 }
 
@@ -517,10 +518,7 @@ static void detach_range(struct target *t, uint64_t rank, uint64_t n)
 	dict_init(&removed->members);
 	otree_move_range(sh, &kept->order, &zset_order_type, rank, n, &removed->order);
 	update_dict(sh, kept, &removed->order);
-	struct entry_plan plan = entry_plan_of(t->e);
-	plan.block = kept;
-	plan.has_moved_old = true;
-	t->e = mut_place(sh, t->db, t->k, t->e, &plan);
+	set_block(t, kept);
 	t->e->stamp = effect.stamp;
 	value_release(sh, t->e->type_enc, removed);
 }
