@@ -37,10 +37,8 @@ static bool create(struct exec *x, struct filter_editor *ed, const struct parame
 		(p->error < ERROR_RATE_MAX ? p->error : ERROR_RATE_MAX) / (scales ? 2 : 1);
 	struct bloom_layer l;
 	if (!bloom_plan_layer(h.options, (uint64_t)p->capacity, error, &l) ||
-	    !filter_may_reserve(x->sh, l.bits / 8)) {
-		exec_error(x, ERR_FILTER_MEMORY);
-		return false;
-	}
+	    !filter_may_reserve(x->sh, l.bits / 8))
+		return refuse(x, ERR_FILTER_MEMORY);
 	bloom_create(ed, &h);
 	bloom_append_layer(ed, &l, 0);
 	return true;

@@ -119,14 +119,10 @@ void run_hincrby(struct exec *x)
 static bool read_delta(struct exec *x, long double *ret)
 {
 	const struct arg *a = &x->argv[3];
-	if (!num_parse_ld((const char *)a->ptr, a->len, ret)) {
-		exec_error(x, ERR_NOT_FLOAT);
-		return false;
-	}
-	if (!isfinite(*ret)) {
-		exec_error(x, "ERR value is NaN or Infinity");
-		return false;
-	}
+	if (!num_parse_ld((const char *)a->ptr, a->len, ret))
+		return refuse(x, ERR_NOT_FLOAT);
+	if (!isfinite(*ret))
+		return refuse(x, "ERR value is NaN or Infinity");
 	return true;
 }
 

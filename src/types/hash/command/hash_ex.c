@@ -35,16 +35,12 @@ static bool read_fields(struct exec *x, struct options *o, uint32_t *i)
 {
 	const char *bad_number = "ERR invalid number of fields";
 	int64_t n = 0;
-	if (o->first != 0) {
-		exec_error(x, "ERR FIELDS keyword specified multiple times");
-		return false;
-	}
+	if (o->first != 0)
+		return refuse(x, "ERR FIELDS keyword specified multiple times");
 	if (*i + 1 < x->argc && !exec_i64_within(x, *i + 1, 1, INT_MAX, bad_number, &n))
 		return false;
-	if (*i + 1 >= x->argc || n * width(o) > x->argc - *i - 2) {
-		exec_error(x, "ERR wrong number of arguments");
-		return false;
-	}
+	if (*i + 1 >= x->argc || n * width(o) > x->argc - *i - 2)
+		return refuse(x, "ERR wrong number of arguments");
 	o->first = *i + 2;
 	o->n = (uint32_t)n;
 	*i += 1 + o->n * width(o);
@@ -77,20 +73,16 @@ static bool read_time(struct exec *x, struct options *o, uint32_t *i, bool in_se
 {
 	if (!set_expiry(x, o, TIME))
 		return false;
-	if (*i + 1 >= x->argc) {
-		exec_error(x, "ERR missing expire time");
-		return false;
-	}
+	if (*i + 1 >= x->argc)
+		return refuse(x, "ERR missing expire time");
 	(*i)++;
 	return hash_read_time(x, *i, in_seconds, is_absolute, &o->at);
 }
 
 static bool read_condition(struct exec *x, struct options *o, bool if_all)
 {
-	if (o->only_if_all || o->only_if_none) {
-		exec_error(x, "ERR Only one of FXX or FNX arguments can be specified");
-		return false;
-	}
+	if (o->only_if_all || o->only_if_none)
+		return refuse(x, "ERR Only one of FXX or FNX arguments can be specified");
 	o->only_if_all = if_all;
 	o->only_if_none = !if_all;
 	return true;

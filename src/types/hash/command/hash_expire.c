@@ -13,17 +13,14 @@ enum { NO_FIELD = -2, NO_EXPIRY = -1, NOT_CHANGED = 0, CHANGED = 1, REMOVED = 2 
 bool hash_read_fields(struct exec *x, uint32_t at, const char *bad_number, uint32_t *ret_first)
 {
 	int64_t n;
-	if (at + 1 >= x->argc || !exec_arg_is(&x->argv[at], "fields")) {
-		exec_error(x, "ERR Mandatory argument FIELDS is missing or not at the right "
-			      "position");
-		return false;
-	}
+	if (at + 1 >= x->argc || !exec_arg_is(&x->argv[at], "fields"))
+		return refuse(x, "ERR Mandatory argument FIELDS is missing or not at the right "
+				 "position");
 	if (!exec_i64_within(x, at + 1, 1, INT64_MAX, bad_number, &n))
 		return false;
-	if (n != (int64_t)x->argc - at - 2) {
-		exec_error(x, "ERR The `numfields` parameter must match the number of arguments");
-		return false;
-	}
+	if (n != (int64_t)x->argc - at - 2)
+		return refuse(x,
+			      "ERR The `numfields` parameter must match the number of arguments");
 	*ret_first = at + 2;
 	return true;
 }

@@ -130,10 +130,8 @@ static bool may_reply(struct exec *x, const struct choice *c, uint64_t n)
 {
 	uint64_t each = value_bytes(x->sh, c->e, 0) / hash_count(c->e, HASH_EVERY) +
 			2 * ITEM_REPLY_OVERHEAD;
-	if (n > COUNT_MAX) {
-		exec_error(x, ERR_OOM_NODE);
-		return false;
-	}
+	if (n > COUNT_MAX)
+		return refuse(x, ERR_OOM_NODE);
 	return exec_may_reply(x, n * each);
 }
 

@@ -98,9 +98,8 @@ static bool lpos_rank(struct exec *x, uint32_t i, int64_t *ret)
 		return false;
 	if (*ret != 0)
 		return true;
-	exec_error(x, "ERR RANK can't be zero: use 1 to start from the first match, 2 from the "
-		      "second ... or use negative to start from the end of the list");
-	return false;
+	return refuse(x, "ERR RANK can't be zero: use 1 to start from the first match, 2 from the "
+			 "second ... or use negative to start from the end of the list");
 }
 
 static bool lpos_options(struct exec *x, struct lpos *o)
@@ -120,8 +119,7 @@ static bool lpos_options(struct exec *x, struct lpos *o)
 					     &o->max))
 				return false;
 		} else {
-			exec_error(x, ERR_SYNTAX);
-			return false;
+			return refuse(x, ERR_SYNTAX);
 		}
 	}
 	return true;

@@ -262,10 +262,8 @@ static bool read_limit(struct exec *x, uint32_t i, uint64_t *ret)
 {
 	int64_t limit = 0;
 	for (; i < x->argc; i += 2) {
-		if (!exec_arg_is(&x->argv[i], "limit") || i + 1 == x->argc) {
-			exec_error(x, ERR_SYNTAX);
-			return false;
-		}
+		if (!exec_arg_is(&x->argv[i], "limit") || i + 1 == x->argc)
+			return refuse(x, ERR_SYNTAX);
 		if (!exec_i64_within(x, i + 1, 0, INT64_MAX, "ERR LIMIT can't be negative", &limit))
 			return false;
 	}

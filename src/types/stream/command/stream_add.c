@@ -31,11 +31,10 @@ struct options {
 /* MAXLEN or MINID at argument *i, which moves to the threshold. */
 static bool read_strategy(struct exec *x, uint32_t *i, bool by_id, struct options *o)
 {
-	if (o->trims) {
-		exec_error(x, "ERR syntax error, MAXLEN and MINID options at the same time are not "
+	if (o->trims)
+		return refuse(x,
+			      "ERR syntax error, MAXLEN and MINID options at the same time are not "
 			      "compatible");
-		return false;
-	}
 	const struct arg *next = &x->argv[++*i];
 	o->is_approximate = false;
 	if (*i + 1 < x->argc && (stream_arg_is_sign(next, '~') || stream_arg_is_sign(next, '='))) {
@@ -57,12 +56,10 @@ static bool read_id(struct exec *x, uint32_t i, struct options *o)
 	if (!stream_arg_id(&x->argv[i], 0, &o->has_seq, &o->id))
 		return exec_stream_id(x, i, false, &o->id); /* which words the error */
 	/* Redis logs and replicates an idempotent XADD with the id that it generated. */
-	if (o->idempotency.record.producer.len > 0 && !x->sh->is_importing) {
-		exec_error(
+	if (o->idempotency.record.producer.len > 0 && !x->sh->is_importing)
+		return refuse(
 			x,
 			"ERR syntax error, IDMP/IDMPAUTO can be used only with auto-generated IDs");
-		return false;
-	}
 	o->has_id = true;
 	return true;
 }
@@ -71,26 +68,20 @@ static bool read_id(struct exec *x, uint32_t i, struct options *o)
  * work. */
 static bool set_limit(struct exec *x, bool is_add, struct options *o)
 {
-	if (o->limit > 0 && !o->trims) {
-		exec_error(x, "ERR syntax error, LIMIT cannot be used without specifying a "
-			      "trimming strategy");
-		return false;
-	}
-	if (!is_add && !o->trims) {
-		exec_error(x, "ERR syntax error, XTRIM must be called with a trimming strategy");
-		return false;
-	}
+	if (o->limit > 0 && !o->trims)
+		return refuse(x, "ERR syntax error, LIMIT cannot be used without specifying a "
+				 "trimming strategy");
+	if (!is_add && !o->trims)
+		return refuse(x, "ERR syntax error, XTRIM must be called with a trimming strategy");
 	/* What a Redis has trimmed with ~ it passes on with =, the length that it came to, and the
 	 * LIMIT, which means nothing then. */
 	if (o->has_limit && !o->is_approximate && x->sh->is_importing) {
 		o->has_limit = false;
 		o->limit = 0;
 	}
-	if (o->has_limit && !o->is_approximate) {
-		exec_error(x, "ERR syntax error, LIMIT cannot be used without the special ~ "
-			      "option");
-		return false;
-	}
+	if (o->has_limit && !o->is_approximate)
+		return refuse(x, "ERR syntax error, LIMIT cannot be used without the special ~ "
+				 "option");
 	if (!o->has_limit && o->is_approximate) {
 		o->limit = (int64_t)x->sh->limits.stream_node_entries * TRIM_NODES;
 		if (o->limit <= 0)
@@ -130,8 +121,7 @@ static bool read_options(struct exec *x, bool is_add, struct options *o)
 				return false;
 			break;
 		} else {
-			exec_error(x, ERR_SYNTAX);
-			return false;
+			return refuse(x, ERR_SYNTAX);
 		}
 		if (!is_good)
 			return false;
@@ -148,11 +138,9 @@ static bool next_id(struct exec *x, const struct options *o, const struct stream
 {
 	struct stream_id last = s ? s->last : STREAM_ID_MIN;
 	bool is_good = true;
-	if (stream_id_compare(last, STREAM_ID_MAX) == 0) {
-		exec_error(x, "ERR The stream has exhausted the last possible ID, unable to add "
-			      "more items");
-		return false;
-	}
+	if (stream_id_compare(last, STREAM_ID_MAX) == 0)
+		return refuse(x, "ERR The stream has exhausted the last possible ID, unable to add "
+				 "more items");
 	*ret = o->id;
 	if (!o->has_id) {
 		*ret = (struct stream_id){ shard_steady_ms(x->sh), 0 };
@@ -164,11 +152,9 @@ static bool next_id(struct exec *x, const struct options *o, const struct stream
 		is_good = last.seq != UINT64_MAX;
 		ret->seq = last.seq + 1;
 	}
-	if (!is_good || stream_id_compare(*ret, last) <= 0) {
-		exec_error(x, "ERR The ID specified in XADD is equal or smaller than the target "
-			      "stream top item");
-		return false;
-	}
+	if (!is_good || stream_id_compare(*ret, last) <= 0)
+		return refuse(x, "ERR The ID specified in XADD is equal or smaller than the target "
+				 "stream top item");
 	return true;
 }
 
@@ -180,10 +166,8 @@ static bool encode_fields(struct exec *x, uint32_t i, const struct stream *s,
 	uint64_t bytes = 0;
 	for (uint32_t j = i; j < x->argc; j++)
 		bytes += x->argv[j].len + ELEMENT_OVERHEAD;
-	if (bytes > STREAM_ENTRY_BYTES_MAX) {
-		exec_error(x, ERR_ELEMENT_TOO_LARGE);
-		return false;
-	}
+	if (bytes > STREAM_ENTRY_BYTES_MAX)
+		return refuse(x, ERR_ELEMENT_TOO_LARGE);
 	uint64_t growth = bytes + (s ? stream_append_cost(s) : 0);
 	if (growth > STORE_UNASKED && !exec_may_store(x, growth, 1))
 		return false;
@@ -297,14 +281,12 @@ static bool read_set_id(struct exec *x, struct set_id *o)
 		} else if (has_more && exec_arg_is(&x->argv[i], "maxdeletedid")) {
 			if (!exec_stream_id(x, i + 1, false, &o->max_deleted))
 				return false;
-			if (stream_id_compare(o->last, o->max_deleted) < 0) {
-				exec_error(x, "ERR The ID specified in XSETID is smaller than the "
+			if (stream_id_compare(o->last, o->max_deleted) < 0)
+				return refuse(x,
+					      "ERR The ID specified in XSETID is smaller than the "
 					      "provided max_deleted_entry_id");
-				return false;
-			}
 		} else {
-			exec_error(x, ERR_SYNTAX);
-			return false;
+			return refuse(x, ERR_SYNTAX);
 		}
 	}
 	return true;

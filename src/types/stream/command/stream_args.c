@@ -72,8 +72,7 @@ bool exec_stream_id(struct exec *x, uint32_t i, bool takes_ends, struct stream_i
 	if ((takes_ends && is_end_of_all(&x->argv[i], ret)) ||
 	    stream_arg_id(&x->argv[i], 0, NULL, ret))
 		return true;
-	exec_error(x, ERR_STREAM_ID);
-	return false;
+	return refuse(x, ERR_STREAM_ID);
 }
 
 bool exec_stream_bound(struct exec *x, uint32_t i, bool is_end, struct stream_id *ret)
@@ -85,28 +84,20 @@ bool exec_stream_bound(struct exec *x, uint32_t i, bool is_end, struct stream_id
 		a.len--;
 	}
 	if (!(!is_open && is_end_of_all(&a, ret)) &&
-	    !stream_arg_id(&a, is_end ? UINT64_MAX : 0, NULL, ret)) {
-		exec_error(x, ERR_STREAM_ID);
-		return false;
-	}
-	if (is_open && !is_end && !stream_id_increment(ret)) {
-		exec_error(x, "ERR invalid start ID for the interval");
-		return false;
-	}
-	if (is_open && is_end && !stream_id_decrement(ret)) {
-		exec_error(x, "ERR invalid end ID for the interval");
-		return false;
-	}
+	    !stream_arg_id(&a, is_end ? UINT64_MAX : 0, NULL, ret))
+		return refuse(x, ERR_STREAM_ID);
+	if (is_open && !is_end && !stream_id_increment(ret))
+		return refuse(x, "ERR invalid start ID for the interval");
+	if (is_open && is_end && !stream_id_decrement(ret))
+		return refuse(x, "ERR invalid end ID for the interval");
 	return true;
 }
 
 bool exec_stream_count(struct exec *x, uint32_t i, int64_t *ret)
 {
 	for (; i < x->argc; i += 2) {
-		if (!exec_arg_is(&x->argv[i], "count") || i + 1 == x->argc) {
-			exec_error(x, ERR_SYNTAX);
-			return false;
-		}
+		if (!exec_arg_is(&x->argv[i], "count") || i + 1 == x->argc)
+			return refuse(x, ERR_SYNTAX);
 		if (!exec_i64(x, i + 1, NULL, ret))
 			return false;
 		if (*ret < 0)

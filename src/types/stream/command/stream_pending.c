@@ -47,17 +47,13 @@ static bool read_listing(struct exec *x, struct listing *l)
 {
 	enum { ARGS_MIN = 6, ARGS_MAX = 9, ARGS_MIN_WITH_IDLE = 8 };
 	uint32_t i = 3;
-	if (x->argc < ARGS_MIN || x->argc > ARGS_MAX) {
-		exec_error(x, ERR_SYNTAX);
-		return false;
-	}
+	if (x->argc < ARGS_MIN || x->argc > ARGS_MAX)
+		return refuse(x, ERR_SYNTAX);
 	if (exec_arg_is(&x->argv[i], "idle")) {
 		if (!exec_i64(x, i + 1, NULL, &l->min_idle_ms))
 			return false;
-		if (x->argc < ARGS_MIN_WITH_IDLE) {
-			exec_error(x, ERR_SYNTAX);
-			return false;
-		}
+		if (x->argc < ARGS_MIN_WITH_IDLE)
+			return refuse(x, ERR_SYNTAX);
 		i += 2;
 	}
 	if (!exec_i64(x, i + 2, NULL, &l->count) || !exec_stream_bound(x, i, false, &l->low) ||
@@ -245,8 +241,7 @@ static bool read_restore(struct exec *x, uint32_t *i, struct claim *c)
 		return false;
 	if (c->seen_ms >= 0 && c->active_ms >= STREAM_NEVER_ACTIVE)
 		return true;
-	exec_error(x, error);
-	return false;
+	return refuse(x, error);
 }
 
 /* The option at argument *i, which moves to its last argument. */
@@ -363,8 +358,7 @@ static bool read_auto_claim(struct exec *x, struct auto_claim *a)
 		} else if (exec_arg_is(&x->argv[i], "justid")) {
 			a->claim.only_ids = true;
 		} else {
-			exec_error(x, ERR_SYNTAX);
-			return false;
+			return refuse(x, ERR_SYNTAX);
 		}
 	}
 	return true;

@@ -129,8 +129,7 @@ static bool read_option(struct exec *x, uint32_t *i, struct reading *r)
 		r->no_ack = true;
 		return true;
 	}
-	exec_error(x, ERR_SYNTAX);
-	return false;
+	return refuse(x, ERR_SYNTAX);
 }
 
 static bool read_options(struct exec *x, struct reading *r)
@@ -152,14 +151,10 @@ static bool read_options(struct exec *x, struct reading *r)
 		if (!read_option(x, &i, r))
 			return false;
 	}
-	if (r->count == 0) {
-		exec_error(x, ERR_SYNTAX);
-		return false;
-	}
-	if (r->is_group && r->group_arg == 0) {
-		exec_error(x, "ERR Missing GROUP option for XREADGROUP");
-		return false;
-	}
+	if (r->count == 0)
+		return refuse(x, ERR_SYNTAX);
+	if (r->is_group && r->group_arg == 0)
+		return refuse(x, "ERR Missing GROUP option for XREADGROUP");
 	return true;
 }
 

@@ -86,10 +86,8 @@ static bool read_ids(struct exec *x, uint32_t i, struct deletion *d)
 	if (!exec_i64_within(x, i, 1, INT64_MAX, "ERR Number of IDs must be a positive integer",
 			     &count))
 		return false;
-	if (count > x->argc - i - 1) {
-		exec_error(x, "ERR The `numids` parameter must match the number of arguments");
-		return false;
-	}
+	if (count > x->argc - i - 1)
+		return refuse(x, "ERR The `numids` parameter must match the number of arguments");
 	d->first = i + 1;
 	d->end = d->first + (uint32_t)count;
 	return true;

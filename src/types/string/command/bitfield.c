@@ -45,9 +45,9 @@ static bool read_type(struct exec *x, uint32_t i, struct field_op *op)
 		op->width = (unsigned)width;
 		return true;
 	}
-	exec_error(x, "ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is not "
+	return refuse(x,
+		      "ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is not "
 		      "supported but i64 is.");
-	return false;
 }
 
 static bool read_overflow(struct exec *x, uint32_t i, enum overflow *ret)
@@ -84,8 +84,7 @@ static bool read_op(struct exec *x, uint32_t *i, struct field_op *op)
 		} else if (exec_arg_is(a, "incrby") && rest >= 3) {
 			op->kind = FIELD_INCRBY;
 		} else {
-			exec_error(x, ERR_SYNTAX);
-			return false;
+			return refuse(x, ERR_SYNTAX);
 		}
 		if (!read_type(x, *i + 1, op) ||
 		    !bitmap_offset(x, *i + 2, op->width, true, &op->first) ||

@@ -177,10 +177,8 @@ void run_bitcount(struct exec *x)
 
 static bool bitpos_range(struct exec *x, struct bit_range *r)
 {
-	if (x->argc > 6) {
-		exec_error(x, ERR_SYNTAX);
-		return false;
-	}
+	if (x->argc > 6)
+		return refuse(x, ERR_SYNTAX);
 	r->has_end = x->argc > 4;
 	return (x->argc <= 3 || exec_i64(x, 3, NULL, &r->start)) &&
 	       (x->argc <= 5 || range_unit(x, 5, &r->in_bits)) &&

@@ -10,8 +10,8 @@
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/replicated.h"
 #include "bulkhead/store/watch.h"
-#include "exec/exec-local.h"
 #include "exec/handlers.h"
+#include "types/common/command/handler.h"
 #include "types/string/command/hll.h"
 
 static const char error_corrupt[] = "INVALIDOBJ Corrupted HLL object detected";
@@ -36,8 +36,7 @@ static bool read_value(struct exec *x, const struct entry *e, const uint8_t **re
 	*ret = entry_string(e, digits, ret_len);
 	if (hll_is_one(*ret, *ret_len))
 		return true;
-	exec_error(x, "WRONGTYPE Key is not a valid HyperLogLog string value.");
-	return false;
+	return refuse(x, "WRONGTYPE Key is not a valid HyperLogLog string value.");
 }
 
 /* Copies the value, or an empty one, to `work`. False: no valid one is so long. */
@@ -47,10 +46,8 @@ static bool take_copy(struct exec *x, const uint8_t *bytes, uint64_t len)
 		hll_init(&work);
 		return true;
 	}
-	if (len > sizeof(work.bytes)) {
-		exec_error(x, error_corrupt);
-		return false;
-	}
+	if (len > sizeof(work.bytes))
+		return refuse(x, error_corrupt);
 	memcpy(work.bytes, bytes, len);
 	work.len = (uint32_t)len;
 	return true;
@@ -213,10 +210,8 @@ static bool merge_keys(struct exec *x, uint32_t from, uint8_t registers[HLL_REGI
 		if (!bytes)
 			continue;
 		*ret_any_dense |= hll_is_dense(bytes);
-		if (!hll_merge(registers, bytes, len)) {
-			exec_error(x, error_corrupt);
-			return false;
-		}
+		if (!hll_merge(registers, bytes, len))
+			return refuse(x, error_corrupt);
 	}
 	return true;
 }
@@ -311,10 +306,8 @@ static bool make_dense(struct exec *x, const struct key *k, struct entry *e, boo
 		return true;
 	if (!exec_may_store(x, HLL_DENSE_BYTES, 1))
 		return false;
-	if (!hll_make_dense(&work)) {
-		exec_error(x, error_corrupt);
-		return false;
-	}
+	if (!hll_make_dense(&work))
+		return refuse(x, error_corrupt);
 	write_whole(x, k, e);
 	return true;
 }

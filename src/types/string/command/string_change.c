@@ -105,10 +105,8 @@ void run_incrbyfloat(struct exec *x)
 static bool length_is_allowed(struct exec *x, const struct entry *e, uint64_t before, uint64_t more)
 {
 	uint64_t max = exec_string_max(x);
-	if (before > max || more > max - before) {
-		exec_error(x, "ERR string exceeds maximum allowed size (proto-max-bulk-len)");
-		return false;
-	}
+	if (before > max || more > max - before)
+		return refuse(x, "ERR string exceeds maximum allowed size (proto-max-bulk-len)");
 	return mut_string_extend_block(x->sh, e, before + more) ||
 	       exec_may_hold_string(x, before + more);
 }

@@ -41,10 +41,8 @@ static bool read_digest(struct exec *x, const struct arg *a, uint64_t *ret)
 {
 	uint64_t digest;
 	if (a->len != DIGEST_DIGITS ||
-	    !num_parse_hex((const char *)a->ptr, sizeof(digest), (uint8_t *)&digest)) {
-		exec_error(x, "ERR must be exactly 16 hexadecimal characters");
-		return false;
-	}
+	    !num_parse_hex((const char *)a->ptr, sizeof(digest), (uint8_t *)&digest))
+		return refuse(x, "ERR must be exactly 16 hexadecimal characters");
 	*ret = be64toh(digest);
 	return true;
 }

@@ -46,14 +46,12 @@ static bool read_options(struct exec *x, struct lcs_options *o)
 			if (!exec_i64(x, ++i, NULL, &o->match_len_min))
 				return false;
 		} else {
-			exec_error(x, ERR_SYNTAX);
-			return false;
+			return refuse(x, ERR_SYNTAX);
 		}
 	}
-	if (o->idx && o->len) {
-		exec_error(x, "ERR If you want both the length and indexes, please just use IDX.");
-		return false;
-	}
+	if (o->idx && o->len)
+		return refuse(x,
+			      "ERR If you want both the length and indexes, please just use IDX.");
 	return true;
 }
 
@@ -157,9 +155,8 @@ static bool is_affordable(struct exec *x, uint64_t a_len, uint64_t b_len)
 	if (a_len <= STRING_BYTES_MAX && b_len <= STRING_BYTES_MAX &&
 	    cells <= STRING_BYTES_MAX / sizeof(uint32_t))
 		return true;
-	exec_error(x, "ERR Insufficient memory, transient memory for LCS exceeds "
-		      "proto-max-bulk-len");
-	return false;
+	return refuse(x, "ERR Insufficient memory, transient memory for LCS exceeds "
+			 "proto-max-bulk-len");
 }
 
 static void run(struct exec *x, struct lcs *l, const struct lcs_options *o)

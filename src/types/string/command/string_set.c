@@ -193,10 +193,8 @@ static bool read_pairs(struct exec *x, uint32_t *ret)
 	int64_t n;
 	if (!exec_i64_within(x, 1, 1, INT_MAX, bad_number, &n))
 		return false;
-	if (2 * n > x->argc - 2) {
-		exec_error(x, "ERR wrong number of key-value pairs");
-		return false;
-	}
+	if (2 * n > x->argc - 2)
+		return refuse(x, "ERR wrong number of key-value pairs");
 	*ret = (uint32_t)n;
 	return true;
 }

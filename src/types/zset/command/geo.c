@@ -32,8 +32,7 @@ bool geo_read_unit(struct exec *x, uint32_t i, double *ret_metres)
 			return true;
 		}
 	}
-	exec_error(x, "ERR unsupported unit provided. please use M, KM, FT, MI");
-	return false;
+	return refuse(x, "ERR unsupported unit provided. please use M, KM, FT, MI");
 }
 
 void geo_reply_distance(struct exec *x, double distance)
@@ -68,8 +67,7 @@ static bool read_add(struct exec *x, struct add *a)
 	a->n = rest / 3;
 	if (rest > 0 && rest % 3 == 0 && a->flags != (ZSET_ADD_NX | ZSET_ADD_XX))
 		return true;
-	exec_error(x, ERR_SYNTAX);
-	return false;
+	return refuse(x, ERR_SYNTAX);
 }
 
 static void add_places(struct exec *x, const struct add *a, const uint64_t *cells)

@@ -51,10 +51,8 @@ static bool read_radius(struct exec *x, struct search *s, uint32_t i)
 	double radius;
 	if (!exec_double(x, i, "ERR need numeric radius", &radius))
 		return false;
-	if (radius < 0) {
-		exec_error(x, "ERR radius cannot be negative");
-		return false;
-	}
+	if (radius < 0)
+		return refuse(x, "ERR radius cannot be negative");
 	if (!geo_read_unit(x, i + 1, &s->unit))
 		return false;
 	s->shape.is_box = false;
@@ -68,10 +66,8 @@ static bool read_box(struct exec *x, struct search *s, uint32_t i)
 	if (!exec_double(x, i, "ERR need numeric width", &width) ||
 	    !exec_double(x, i + 1, "ERR need numeric height", &height))
 		return false;
-	if (width < 0 || height < 0) {
-		exec_error(x, "ERR height or width cannot be negative");
-		return false;
-	}
+	if (width < 0 || height < 0)
+		return refuse(x, "ERR height or width cannot be negative");
 	if (!geo_read_unit(x, i + 2, &s->unit))
 		return false;
 	s->shape.is_box = true;
@@ -86,10 +82,8 @@ static bool read_polygon(struct exec *x, struct search *s, uint32_t i)
 	int64_t count;
 	if (!exec_i64(x, i, "ERR invalid number of vertices", &count))
 		return false;
-	if (count < 3 || count > (x->argc - i - 1) / 2) {
-		exec_error(x, "ERR GEOSEARCH BYPOLYGON must have at least 3 vertices");
-		return false;
-	}
+	if (count < 3 || count > (x->argc - i - 1) / 2)
+		return refuse(x, "ERR GEOSEARCH BYPOLYGON must have at least 3 vertices");
 	s->shape.vertex_count = (uint32_t)count;
 	s->vertices = mem_realloc(s->vertices, (size_t)count * sizeof(*s->vertices));
 	s->shape.vertices = s->vertices;
@@ -104,10 +98,8 @@ static bool read_polygon(struct exec *x, struct search *s, uint32_t i)
 static bool read_member(struct exec *x, struct search *s, uint32_t i)
 {
 	double score;
-	if (!zset_score(s->e, x->argv[i].ptr, x->argv[i].len, &score)) {
-		exec_error(x, "ERR could not decode requested zset member");
-		return false;
-	}
+	if (!zset_score(s->e, x->argv[i].ptr, x->argv[i].len, &score))
+		return refuse(x, "ERR could not decode requested zset member");
 	s->shape.center = geo_decode(score);
 	return true;
 }

@@ -62,13 +62,11 @@ bool zset_read_range(struct exec *x, enum zset_by by, uint32_t min, uint32_t max
 		if (read_score(&x->argv[min], false, &ret->min) &&
 		    read_score(&x->argv[max], true, &ret->max))
 			return true;
-		exec_error(x, "ERR min or max is not a float");
-		return false;
+		return refuse(x, "ERR min or max is not a float");
 	}
 	if (read_lex(&x->argv[min], false, &ret->min) && read_lex(&x->argv[max], true, &ret->max))
 		return true;
-	exec_error(x, "ERR min or max not valid string range item");
-	return false;
+	return refuse(x, "ERR min or max not valid string range item");
 }
 
 static struct zset_span span_of_ranks(int64_t n, int64_t first, int64_t last, bool is_reverse)

@@ -152,8 +152,7 @@ static bool read_options(struct exec *x, struct operation *op, uint32_t i)
 				return false;
 			i += 2;
 		} else {
-			exec_error(x, ERR_SYNTAX);
-			return false;
+			return refuse(x, ERR_SYNTAX);
 		}
 	}
 	return true;
@@ -169,10 +168,8 @@ static bool read_operation(struct exec *x, struct operation *op, uint32_t at)
 		exec_errorf(x, "ERR at least 1 input key is needed for '%s' command", x->cmd->name);
 		return false;
 	}
-	if (n > x->argc - at - 1) {
-		exec_error(x, ERR_SYNTAX);
-		return false;
-	}
+	if (n > x->argc - at - 1)
+		return refuse(x, ERR_SYNTAX);
 	op->n = (uint32_t)n;
 	op->sources = mem_calloc(op->n, sizeof(*op->sources));
 	for (uint32_t i = 0; i < op->n; i++)

@@ -35,8 +35,7 @@ static bool read_option(struct exec *x, struct query *q, uint32_t *i)
 	} else if (q->may_choose && q->by == ZSET_BY_RANK && exec_arg_is(a, "byscore")) {
 		q->by = ZSET_BY_SCORE;
 	} else {
-		exec_error(x, ERR_SYNTAX);
-		return false;
+		return refuse(x, ERR_SYNTAX);
 	}
 	return true;
 }
@@ -48,16 +47,12 @@ static bool read_query(struct exec *x, struct query *q)
 	for (uint32_t i = q->key + 3; i < x->argc; i++)
 		if (!read_option(x, q, &i))
 			return false;
-	if (q->limit != -1 && q->by == ZSET_BY_RANK) {
-		exec_error(x, "ERR syntax error, LIMIT is only supported in combination with "
-			      "either BYSCORE or BYLEX");
-		return false;
-	}
-	if (q->with_scores && q->by == ZSET_BY_LEX) {
-		exec_error(x, "ERR syntax error, WITHSCORES not supported in combination with "
-			      "BYLEX");
-		return false;
-	}
+	if (q->limit != -1 && q->by == ZSET_BY_RANK)
+		return refuse(x, "ERR syntax error, LIMIT is only supported in combination with "
+				 "either BYSCORE or BYLEX");
+	if (q->with_scores && q->by == ZSET_BY_LEX)
+		return refuse(x, "ERR syntax error, WITHSCORES not supported in combination with "
+				 "BYLEX");
 	if (q->is_reverse && q->by != ZSET_BY_RANK) {
 		min = q->key + 2;
 		max = q->key + 1;
