@@ -4,7 +4,6 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/log.h"
-#include "bulkhead/base/pools.h"
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/ipc/reshard.h"
 #include "bulkhead/mesh/barrier.h"
@@ -86,9 +85,6 @@ void host_report(struct gossip *g)
 	host.wants_to_stop = g->clock->shutdown.is_waiting;
 	host.has_no_proxy = true;
 	host.users_changed_us = g->clock->users_changed_us;
-	host.recovery_bytes = (uint64_t)MAX(node_memory_room(&g->clock->memory,
-							     pool_rule(POOL_RECOVERY)->percent),
-					    1);
 	host.cannot_search = g->clock->cannot_search;
 	host.has_no_readers = !has_readers(g);
 	host.awaits_acks = g->has_bell_rung || g->is_stopping || g->clock->shutdown.is_waiting;

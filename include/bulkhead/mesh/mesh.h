@@ -182,7 +182,6 @@ struct mesh_host {
 	uint64_t stop_by_us;       /* when shutdown-timeout ends */
 	uint64_t failover_orders;  /* passed on in the routes */
 	uint64_t users_changed_us; /* as in the clock page */
-	uint64_t recovery_bytes;   /* free for the pool `recovery`, at least 1; 0: no limit */
 	/* The mesh_routes_version() under which every proxy has drained (routes.h), or 0. */
 	uint64_t drained_version;
 };
