@@ -402,7 +402,8 @@ tests_fuzz_libreplay_a_SOURCES = tests/fuzz/replay.c
 CLEANFILES += tests/fuzz/libreplay.a
 # The checks of the mesh's private state, for the simulator and fuzz_peer.
 EXTRA_LIBRARIES += tests/sim/libinvariants.a
-tests_sim_libinvariants_a_SOURCES = tests/sim/describe.c tests/sim/invariants.c tests/sim/invariants.h
+tests_sim_libinvariants_a_SOURCES = \
+	tests/sim/describe.c tests/sim/destroy.c tests/sim/invariants.c tests/sim/invariants.h
 tests_sim_libinvariants_a_CPPFLAGS = $(src_mesh_libmesh_a_CPPFLAGS)
 CLEANFILES += tests/sim/libinvariants.a
 if ENABLE_FUZZ

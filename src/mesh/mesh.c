@@ -41,9 +41,7 @@
 #include "sync/definition_acks.h"
 #include "sync/definitions.h"
 #include "sync/diverged/divergence.h"
-#include "sync/diverged/save.h"
 #include "sync/diverged/terms.h"
-#include "sync/held.h"
 #include "sync/inbox.h"
 #include "sync/libraries.h"
 #include "sync/messages.h"
@@ -106,40 +104,6 @@ struct mesh *mesh_create(const struct mesh_config *config, const struct mesh_opt
 	catch_up_init(m, config->catch_up);
 	primary_open(m, config);
 	return m;
-}
-
-void mesh_destroy(struct mesh *m)
-{
-	while (m->connections > 0)
-		connection_destroy(m, m->connection[0]);
-	for (unsigned i = 0; i < m->self.shards; i++) {
-		if (m->channel[i].stream != NULL)
-			shard_view_detach(m, &m->channel[i]);
-		buf_free(&m->channel[i].chunk);
-	}
-	causal_destroy(m);
-	held_free(&m->held);
-	intake_free(m);
-	live_cuts_free(&m->live_cuts);
-	consensus_close(m);
-	primary_close(m);
-	members_close(m);
-	for (unsigned i = 0; i < m->addresses; i++)
-		mem_free(m->address[i]);
-	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
-		stored_free(&m->partition[p].applied);
-		stored_free(&m->partition[p].fed);
-		stored_free(&m->release[p].vector);
-		stored_free(&m->partition[p].repair.goal);
-		stored_free(&m->partition[p].repair.refused);
-	}
-	audit_free(m);
-	save_end(&m->divergence.save);
-	spool_free(&m->spool);
-	definitions_free(m);
-	buf_free(&m->admin_inbox);
-	subscribers_close(m);
-	mem_free(m);
 }
 
 static void note_traffic(const struct mesh *m, struct mesh_stream *s)

@@ -8,5 +8,7 @@ struct mesh;
 const char *mesh_check(const struct mesh *m);
 /* Prints what the node lacks of each peer's writes. */
 void mesh_describe(const struct mesh *m);
+/* Frees all streams too. */
+void mesh_destroy(struct mesh *m);
 
 #endif

@@ -6,6 +6,7 @@
 #include "bulkhead/store/upkeep.h"
 #include "causal.h"
 #include "file.h"
+#include "invariants.h"
 #include "moves.h"
 #include "primary.h"
 #include "strong.h"

@@ -150,8 +150,6 @@ struct mesh_options {
 
 struct mesh *mesh_create(const struct mesh_config *config, const struct mesh_options *options,
 			 struct mesh_time now);
-/* Frees all streams too. */
-void mesh_destroy(struct mesh *m);
 void mesh_configure(struct mesh *m, const struct mesh_options *options);
 
 /* Handles all input and timers and produces output. Returns the mono_us at which to call it again

@@ -157,13 +157,6 @@ static void end_round(struct mesh *m, bool is_complete)
 		begin_round(m, p);
 }
 
-void audit_free(struct mesh *m)
-{
-	free_round(&m->audit.round);
-	for (unsigned p = 0; p < BH_PARTITIONS; p++)
-		buf_free(&m->audit.relay[p].request);
-}
-
 /* Spreads the partitions over the interval. A restarted process begins with another one. */
 static void schedule(struct mesh *m)
 {

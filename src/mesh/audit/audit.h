@@ -5,6 +5,5 @@
 
 void audit_step(struct mesh *m, bool is_tick);
 void audit_on_answer(struct mesh *m, unsigned node_id, struct wire *in);
-void audit_free(struct mesh *m);
 
 #endif

@@ -39,14 +39,6 @@ void consensus_open(struct mesh *m, const struct mesh_config *config)
 		c->interval_until_us = m->now.mono_us + GRANT_US;
 }
 
-void consensus_close(struct mesh *m)
-{
-	if (m->consensus == NULL)
-		return;
-	buf_free(&m->consensus->log.base);
-	mem_free(m->consensus);
-}
-
 void consensus_open_link(struct peer_link *l)
 {
 	l->consensus.witness = l->peer->consensus.witness;

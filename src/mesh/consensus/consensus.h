@@ -7,7 +7,6 @@
 
 /* After causal_create() and members_open(). */
 void consensus_open(struct mesh *m, const struct mesh_config *config);
-void consensus_close(struct mesh *m);
 void consensus_open_link(struct peer_link *l);
 void consensus_close_link(struct mesh *m, struct peer_link *l);
 /* Before primary_step(). */

@@ -206,15 +206,6 @@ static void free_peer(struct peer *peer)
 	peer->node_id = 0;
 }
 
-void members_close(struct mesh *m)
-{
-	for (unsigned slot = 0; slot < MESH_PEERS_MAX; slot++) {
-		if (m->peer[slot].node_id != 0)
-			free_peer(&m->peer[slot]);
-	}
-	leave_reset(m);
-}
-
 void members_configure(struct mesh *m, const struct mesh_options *options)
 {
 	m->members.announcements = options->address != NULL ? ANNOUNCEMENTS_MAX : 0;

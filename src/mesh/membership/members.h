@@ -6,7 +6,6 @@
 typedef void link_destroy_fn(struct mesh *m, struct peer_link *l);
 
 void members_open(struct mesh *m, const struct member_table *saved);
-void members_close(struct mesh *m);
 void members_configure(struct mesh *m, const struct mesh_options *options);
 /* Ends the links of removed members with `destroy_link`, which belongs to a higher layer. */
 void members_tick(struct mesh *m, link_destroy_fn *destroy_link);

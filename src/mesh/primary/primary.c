@@ -53,11 +53,6 @@ void primary_open(struct mesh *m, const struct mesh_config *config)
 		pr->unfenced = config->writable;
 }
 
-void primary_close(struct mesh *m)
-{
-	buf_free(&m->primary.announcement);
-}
-
 void primary_configure(struct mesh *m, const struct mesh_options *options)
 {
 	m->primary.stance.writers = options->writers;

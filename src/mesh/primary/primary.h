@@ -5,7 +5,6 @@
 
 /* After the member table has been opened. */
 void primary_open(struct mesh *m, const struct mesh_config *config);
-void primary_close(struct mesh *m);
 void primary_configure(struct mesh *m, const struct mesh_options *options);
 /* A worker has lost writes, which this node must fetch before it leads again. */
 void primary_note_loss(struct mesh *m);

@@ -95,15 +95,6 @@ static void free_entry(struct known_definition *e)
 	buf_free(&e->body);
 }
 
-void definitions_free(struct mesh *m)
-{
-	for (unsigned kind = 0; kind < DEFINITION_KINDS; kind++) {
-		EACH_DEFINITION (e, &m->definitions[kind])
-			free_entry(e);
-		mem_free(m->definitions[kind].entry);
-	}
-}
-
 static bool is_obsolete(const struct mesh *m, const struct definition_state *state)
 {
 	uint64_t stable_ms = UINT64_MAX;

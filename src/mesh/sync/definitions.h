@@ -26,7 +26,6 @@ bool definitions_learn_from_holder(struct mesh *m, struct known_definition *e, u
 /* Returns true if the holders have every library and user that this node has heard of. */
 bool definitions_have_arrived(const struct mesh *m);
 void definitions_tick(struct mesh *m);
-void definitions_free(struct mesh *m);
 
 void definitions_on_peer_notice(struct mesh *m, struct peer_link *l, unsigned kind,
 				struct wire *in);

@@ -83,10 +83,3 @@ void held_clear(struct held *h, const struct worker_channel *channel)
 		partset_remove(&h->partitions, p);
 	shorten(h, &h->items[channel->shard], 0);
 }
-
-void held_free(struct held *h)
-{
-	for (unsigned i = 0; i < BH_SHARDS_MAX; i++)
-		buf_free(&h->items[i]);
-	vectors_free(&h->safe);
-}

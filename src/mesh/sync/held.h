@@ -11,6 +11,5 @@ uint64_t held_take(struct held *h, struct worker_channel *channel, bool with_mes
 		   struct buf *out);
 /* Removes the shard's items. */
 void held_clear(struct held *h, const struct worker_channel *channel);
-void held_free(struct held *h);
 
 #endif

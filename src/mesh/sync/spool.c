@@ -32,17 +32,12 @@ static struct worker_channel *channel_of(const struct mesh *m)
 	return m->partition[m->spool.partition].channel;
 }
 
-void spool_free(struct spool *s)
-{
-	fifo_free(&s->unwritten);
-	buf_free(&s->file.job.bytes);
-}
-
 static void release(struct mesh *m)
 {
 	struct spool *s = &m->spool;
 	const bool is_empty = s->stage == SPOOL_RECEIVING && s->file.end == 0 && s->file.error == 0;
-	spool_free(s);
+	fifo_free(&s->unwritten);
+	buf_free(&s->file.job.bytes);
 	*s = (struct spool){ .stage = SPOOL_FREE, .unfinished = s->unfinished };
 	if (!is_empty)
 		records_clear(&s->file);

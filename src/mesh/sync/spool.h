@@ -27,6 +27,5 @@ void spool_on_answer(struct mesh *m, const struct worker_channel *channel, struc
 void spool_on_unfinished(struct mesh *m, const struct worker_channel *channel, struct wire *in);
 void spool_close_channel(struct mesh *m, const struct worker_channel *channel);
 void spool_step(struct mesh *m);
-void spool_free(struct spool *s);
 
 #endif

@@ -19,12 +19,6 @@ void subscribers_open(struct mesh *m, const struct mesh_config *config)
 	channel_counts_init(&m->subscribers.remote);
 }
 
-void subscribers_close(struct mesh *m)
-{
-	channel_counts_clear(&m->subscribers.own);
-	channel_counts_clear(&m->subscribers.remote);
-}
-
 /* Returns true if a table that counts as so large may take the count. */
 static bool fits(struct mesh *m, const struct channel_counts *t, uint64_t bytes,
 		 const struct channel_count *c)

@@ -4,8 +4,6 @@
 #include "state/mesh.h"
 
 void subscribers_open(struct mesh *m, const struct mesh_config *config);
-/* After all links and worker channels are closed. */
-void subscribers_close(struct mesh *m);
 
 void subscribers_open_link(struct peer_link *l);
 void subscribers_on_peer_counts(struct mesh *m, struct peer_link *l, struct wire *in);

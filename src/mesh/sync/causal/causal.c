@@ -35,19 +35,6 @@ void causal_create(struct mesh *m, const struct mesh_config *config)
 						    : memory_share(m, POOL_CAUSAL_PENDING);
 }
 
-void causal_destroy(struct mesh *m)
-{
-	struct causal *c = m->causal;
-	if (c == NULL)
-		return;
-	pending_reset(m);
-	library_set_free(m);
-	vectors_free(&c->gate.unverified);
-	for (unsigned p = 0; p < BH_PARTITIONS; p++)
-		stored_free(&c->own.cut[p]);
-	mem_free(c);
-}
-
 void causal_abandon_round(struct mesh *m)
 {
 	rounds_abandon(&m->round, m->now.mono_us);

@@ -5,7 +5,6 @@
 #include "state/causal.h"
 
 void causal_create(struct mesh *m, const struct mesh_config *config);
-void causal_destroy(struct mesh *m);
 void causal_step(struct mesh *m);
 void causal_on_shard_cut(struct mesh *m, struct worker_channel *channel, uint64_t number,
 			 uint64_t position);

@@ -61,9 +61,3 @@ void library_set_note_held(struct mesh *m)
 {
 	m->causal->libraries.applied = m->causal->libraries.in_round;
 }
-
-void library_set_free(struct mesh *m)
-{
-	buf_free(&m->causal->libraries.own);
-	buf_free(&m->causal->libraries.reached);
-}

@@ -13,6 +13,5 @@ void library_set_reach(struct mesh *m, struct slice set);
 void library_set_stage(struct mesh *m, struct buf *items);
 /* All shards hold the round's cut. */
 void library_set_note_held(struct mesh *m);
-void library_set_free(struct mesh *m);
 
 #endif

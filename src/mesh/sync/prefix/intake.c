@@ -39,12 +39,6 @@ void intake_open(struct mesh *m)
 	}
 }
 
-void intake_free(struct mesh *m)
-{
-	redo_free(&m->redo);
-	load_free(&m->loading);
-}
-
 /* ---- holding ---- */
 
 static bool can_start_round(const struct mesh *m)

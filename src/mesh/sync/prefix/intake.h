@@ -5,7 +5,6 @@
 
 /* After the member table is open. */
 void intake_open(struct mesh *m);
-void intake_free(struct mesh *m);
 
 /* While prefix_holds(). `type` is that of an item of struct held. */
 void intake_hold(struct mesh *m, unsigned type, struct slice item);

@@ -180,10 +180,3 @@ const uint64_t *live_cuts_choose(const struct live_cuts *cuts, unsigned shards,
 	}
 	return chosen;
 }
-
-void live_cuts_free(struct live_cuts *cuts)
-{
-	fifo_free(&cuts->earlier);
-	for (unsigned i = 0; i < BH_SHARDS_MAX; i++)
-		fifo_free(&cuts->sections[i].list);
-}

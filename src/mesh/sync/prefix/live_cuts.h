@@ -21,6 +21,5 @@ bool live_cuts_advance(struct live_cuts *cuts, struct worker_channel *channels, 
  * nearest. NULL: there is none yet. It is valid until the next call of live_cuts_advance(). */
 const uint64_t *live_cuts_choose(const struct live_cuts *cuts, unsigned shards,
 				 const uint64_t *from, uint64_t bytes);
-void live_cuts_free(struct live_cuts *cuts);
 
 #endif

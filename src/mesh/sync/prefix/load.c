@@ -135,14 +135,6 @@ void load_note_logged(struct mesh *m)
 	end_load(m, DATA_WHOLE);
 }
 
-void load_free(struct loading *load)
-{
-	segment_free(&load->segment);
-	segment_free(&load->scanned);
-	vectors_free(&load->worker);
-	fifo_free(&load->unread);
-}
-
 /* ---- reading ---- */
 
 static enum record_result read_record(struct loading *load, struct record_file *f)

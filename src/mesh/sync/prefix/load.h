@@ -15,6 +15,5 @@ bool load_note_refusal(struct loading *load, unsigned p, enum refusal refusal);
 void load_note_logged(struct mesh *m);
 void load_close_channel(struct loading *load);
 void load_step(struct mesh *m);
-void load_free(struct loading *load);
 
 #endif

@@ -174,10 +174,3 @@ int redo_step(struct mesh *m)
 	}
 	return 0;
 }
-
-void redo_free(struct redo *r)
-{
-	segment_free(&r->segment);
-	fifo_free(&r->unwritten);
-	buf_free(&r->file.job.bytes);
-}

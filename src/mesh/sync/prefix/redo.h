@@ -21,6 +21,5 @@ void redo_discard(struct redo *r);
 /* Hands a sealed segment to load.c once it is durable. Returns 0, or the errno of a write that has
  * failed. The segment is then of no use. */
 int redo_step(struct mesh *m);
-void redo_free(struct redo *r);
 
 #endif
