@@ -175,7 +175,7 @@ static bool outlasts_rival(struct mesh *m, struct mesh_stream *s, bool is_decide
 
 static void send_welcome(struct mesh_stream *s)
 {
-	wire_end_section(&s->out.buf, peer_begin(&s->out.buf, PEER_WELCOME));
+	peer_put(&s->out.buf, PEER_WELCOME, (struct slice){ 0 });
 	s->phase = PHASE_WELCOME_SENT;
 }
 

@@ -209,4 +209,12 @@ static inline size_t worker_message_begin(struct buf *out, enum worker_message t
 	return begin;
 }
 
+static inline void worker_message_put(struct buf *out, enum worker_message type,
+				      struct slice fields)
+{
+	const size_t begin = worker_message_begin(out, type);
+	buf_append(out, fields.ptr, fields.len);
+	wire_end_section(out, begin);
+}
+
 #endif

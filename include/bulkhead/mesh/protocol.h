@@ -228,4 +228,11 @@ static inline size_t peer_begin(struct buf *out, enum peer_type type)
 	return begin;
 }
 
+static inline void peer_put(struct buf *out, enum peer_type type, struct slice fields)
+{
+	const size_t begin = peer_begin(out, type);
+	buf_append(out, fields.ptr, fields.len);
+	wire_end_section(out, begin);
+}
+
 #endif

@@ -51,9 +51,7 @@ void accesses_report(struct replica *r, bool is_poll, struct buf *out)
 		r->shares_accesses = r->has_peers;
 	if (r->accesses.len < (is_poll ? 1 : MESSAGE_BYTES) || out->len > UNSENT_MAX)
 		return;
-	size_t begin = worker_message_begin(out, WORKER_ACCESSES);
-	buf_append(out, r->accesses.data, r->accesses.len);
-	wire_end_section(out, begin);
+	worker_message_put(out, WORKER_ACCESSES, slice_of_buf(&r->accesses));
 	buf_clear(&r->accesses);
 }
 

@@ -71,9 +71,7 @@ static void ask(struct mesh *m, enum audit_op op, struct buf *fields)
 			struct wire in = wire_of(slice_of_buf(&request));
 			audit_relay_on_request(m, m->self.node_id, &in);
 		} else if (copy->is_awaited && l != NULL) {
-			size_t begin = peer_begin(link_out(l), PEER_AUDIT);
-			buf_append(link_out(l), request.data, request.len);
-			wire_end_section(link_out(l), begin);
+			link_put(l, PEER_AUDIT, slice_of_buf(&request));
 		}
 	}
 	buf_free(&request);

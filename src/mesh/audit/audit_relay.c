@@ -23,9 +23,7 @@ static void answer(struct mesh *m, unsigned asker, struct slice message)
 		struct wire in = wire_of(message);
 		audit_on_answer(m, asker, &in);
 	} else if (l != NULL && link_has_room(l, PEER_MESSAGE_MAX)) {
-		size_t begin = peer_begin(link_out(l), PEER_AUDITED);
-		buf_append(link_out(l), message.ptr, message.len);
-		wire_end_section(link_out(l), begin);
+		link_put(l, PEER_AUDITED, message);
 	}
 }
 

@@ -145,20 +145,13 @@ static void put_election_state(struct buf *out, const struct election_state *s)
 		wire_put_varint(out, s->voters.id[i]);
 }
 
-static void put_message(struct peer_link *l, enum peer_type type, const struct buf *fields)
-{
-	size_t begin = peer_begin(link_out(l), type);
-	buf_append(link_out(l), fields->data, fields->len);
-	wire_end_section(link_out(l), begin);
-}
-
 /* The replica fetches by repair what is in the backlog so far. */
 static void begin_leading(struct mesh *m, struct peer_link *l)
 {
 	const struct cut_log *log = &m->consensus->log;
 	BH_ASSERT(!sends_writes_to(m, l) && l->consensus.sent.len > 0);
 	BH_ASSERT(log->held != 0); /* the first cut completes the base */
-	put_message(l, PEER_BASE, &log->base);
+	link_put(l, PEER_BASE, slice_of_buf(&log->base));
 	l->consensus.led_term = log->term;
 	l->consensus.accepted = l->consensus.sent_commit = l->consensus.sent_stamp = 0;
 	l->ack.goal_index = 0;
@@ -184,7 +177,7 @@ void election_state_send(struct mesh *m, struct peer_link *l)
 	struct buf fields = { 0 };
 	put_election_state(&fields, &s);
 	if (!slice_equals(slice_of_buf(&fields), slice_of_buf(&l->consensus.sent)))
-		put_message(l, PEER_ELECTION_STATE, &fields);
+		link_put(l, PEER_ELECTION_STATE, slice_of_buf(&fields));
 	buf_free(&l->consensus.sent);
 	l->consensus.sent = fields;
 	l->consensus.version = c->version;

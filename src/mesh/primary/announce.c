@@ -97,9 +97,7 @@ static void send_announcement(struct mesh *m, struct peer_link *l)
 	const struct primary *pr = &m->primary;
 	if (pr->is_on)
 		report_send(m, l);
-	size_t begin = peer_begin(link_out(l), PEER_PRIMARY);
-	buf_append(link_out(l), pr->announcement.data, pr->announcement.len);
-	wire_end_section(link_out(l), begin);
+	link_put(l, PEER_PRIMARY, slice_of_buf(&pr->announcement));
 	if (l->primary.leaders_digest != pr->leaders_digest)
 		lanes_put_barrier(l);
 	l->primary.version = pr->version;

@@ -635,6 +635,19 @@ static inline struct buf *link_out(struct peer_link *l)
 	return &l->lanes.queue.buf;
 }
 
+static inline void link_put(struct peer_link *l, enum peer_type type, struct slice fields)
+{
+	peer_put(link_out(l), type, fields);
+}
+
+/* For a message whose only field is a varint. */
+static inline void link_put_number(struct peer_link *l, enum peer_type type, uint64_t number)
+{
+	const size_t begin = peer_begin(link_out(l), type);
+	wire_put_varint(link_out(l), number);
+	wire_end_section(link_out(l), begin);
+}
+
 static inline uint64_t link_unsent_bytes(const struct peer_link *l)
 {
 	return fifo_len(&l->lanes.queue) + fifo_len(&l->stream->out);

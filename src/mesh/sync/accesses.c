@@ -21,13 +21,6 @@ void accesses_open(struct mesh *m, const struct mesh_config *config)
 		m->accesses.known = partset_all();
 }
 
-static void put_rest(struct peer_link *l, enum peer_type type, struct slice fields)
-{
-	size_t begin = peer_begin(link_out(l), type);
-	buf_append(link_out(l), fields.ptr, fields.len);
-	wire_end_section(link_out(l), begin);
-}
-
 /* ---- reads ---- */
 
 static void send_reads(struct peer_link *l, struct wire in)
@@ -83,7 +76,7 @@ void accesses_on_peer_get(struct mesh *m, struct peer_link *l, struct wire *in)
 		return;
 	if (!partset_has(&m->accesses.known, at.partition) || !members_may_send(m, l) ||
 	    !channel_has_room(channel, 4 * WINDOW_BYTES)) {
-		put_rest(l, PEER_ACCESSES_COPY, (struct slice){ 0 });
+		link_put(l, PEER_ACCESSES_COPY, (struct slice){ 0 });
 		return;
 	}
 	buf_clear(&channel->chunk);
@@ -98,7 +91,7 @@ void accesses_on_worker_copy(struct mesh *m, struct wire *in)
 	const struct slice copy = wire_take(in, in->left);
 	struct peer_link *l = node_id <= NODE_ID_MAX ? link_of_node(m, (unsigned)node_id) : NULL;
 	if (l != NULL && members_may_send(m, l) && link_has_room(l, OUTPUT_BYTES_MAX))
-		put_rest(l, PEER_ACCESSES_COPY, copy);
+		link_put(l, PEER_ACCESSES_COPY, copy);
 }
 
 /* ---- a copy for this node ---- */

@@ -217,9 +217,7 @@ void copy_on_piece(struct mesh *m, struct peer_link *l, struct wire *in)
 		file_piece(m, l, &piece, fields);
 		return;
 	}
-	size_t begin = worker_message_begin(&queue->buf, WORKER_COPY_PUT);
-	buf_append(&queue->buf, fields.ptr, fields.len);
-	wire_end_section(&queue->buf, begin);
+	worker_message_put(&queue->buf, WORKER_COPY_PUT, fields);
 }
 
 /* ---- comparisons ---- */
@@ -272,7 +270,6 @@ void copy_on_answer(struct mesh *m, struct peer_link *l, struct wire *in)
 	const unsigned p = wire_u8(in);
 	const uint64_t attempt = wire_varint(in);
 	struct mesh_partition *part = &m->partition[p];
-	struct buf *queue = &part->channel->copy_requests.buf;
 	(void)wire_take(in, in->left);
 	l->transfer.chunk_us = m->now.mono_us;
 	partset_remove(&l->transfer.queried, p);
@@ -280,16 +277,12 @@ void copy_on_answer(struct mesh *m, struct peer_link *l, struct wire *in)
 	    !wire_require(in, part->repair.copy == REPAIR_AWAITS_ANSWER))
 		return;
 	part->repair.copy = REPAIR_COMPARES;
-	size_t begin = worker_message_begin(queue, WORKER_DIFF_STEP);
-	buf_append(queue, answer.ptr, answer.len);
-	wire_end_section(queue, begin);
+	worker_message_put(&part->channel->copy_requests.buf, WORKER_DIFF_STEP, answer);
 }
 
 static void send_query(struct repair *r, unsigned p, struct slice query)
 {
-	size_t begin = peer_begin(link_out(r->source), PEER_DIFF_QUERY);
-	buf_append(link_out(r->source), query.ptr, query.len);
-	wire_end_section(link_out(r->source), begin);
+	link_put(r->source, PEER_DIFF_QUERY, query);
 	partset_add(&r->source->transfer.copying, p);
 	partset_add(&r->source->transfer.queried, p);
 	r->copy = REPAIR_AWAITS_ANSWER;

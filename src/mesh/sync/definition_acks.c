@@ -22,13 +22,6 @@ enum {
 	REPEAT_US = 1000 * 1000, /* a peer may drop a question */
 };
 
-static void put_number(struct peer_link *l, enum peer_type type, uint64_t number)
-{
-	const size_t begin = peer_begin(link_out(l), type);
-	wire_put_varint(link_out(l), number);
-	wire_end_section(link_out(l), begin);
-}
-
 /* ---- the side of the node that has changed a definition ---- */
 
 static struct definition_position find_changed(const struct mesh *m)
@@ -88,7 +81,7 @@ static void ask(const struct mesh *m, struct peer_link *l)
 		a->question++;
 	}
 	a->asked_us = m->now.mono_us;
-	put_number(l, PEER_DEFINITIONS_ASK, a->question);
+	link_put_number(l, PEER_DEFINITIONS_ASK, a->question);
 }
 
 static void note_held(struct mesh *m, struct peer_link *l, struct definition_position position)
@@ -146,7 +139,7 @@ static void answer(const struct mesh *m, struct peer_link *l)
 	if (a->requested == 0 || !link_has_room(l, OUTPUT_BYTES_MAX) ||
 	    !definitions_have_arrived(m))
 		return;
-	put_number(l, PEER_DEFINITIONS_HELD, a->requested);
+	link_put_number(l, PEER_DEFINITIONS_HELD, a->requested);
 	a->requested = 0;
 }
 

@@ -164,9 +164,7 @@ static void queue_piece(const struct mesh *m, const struct dump *dump)
 		return;
 	}
 	copy->sent = piece.offset + piece.bytes.len;
-	size_t begin = peer_begin(&t->chunks.buf, PEER_PIECE);
-	buf_append(&t->chunks.buf, dump->state.data, dump->state.len);
-	wire_end_section(&t->chunks.buf, begin);
+	peer_put(&t->chunks.buf, PEER_PIECE, slice_of_buf(&dump->state));
 	if (piece.is_last) {
 		partset_remove(&t->wanted, dump->partition);
 		dump->link->peer->states_sent++;
@@ -181,9 +179,7 @@ static void queue_answer(const struct dump *dump)
 	if (copy->attempt != dump->attempt)
 		return;
 	copy->retry_us = UINT64_MAX;
-	size_t begin = peer_begin(&t->chunks.buf, PEER_DIFF_ANSWER);
-	buf_append(&t->chunks.buf, dump->state.data, dump->state.len);
-	wire_end_section(&t->chunks.buf, begin);
+	peer_put(&t->chunks.buf, PEER_DIFF_ANSWER, slice_of_buf(&dump->state));
 }
 
 static uint64_t unacked_max(const struct mesh *m)

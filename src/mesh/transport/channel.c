@@ -138,11 +138,8 @@ void channel_put_delta(struct worker_channel *channel, struct slice delta)
 
 void channel_put(struct worker_channel *channel, enum worker_message type, struct slice fields)
 {
-	struct buf *out = &channel->stream->out.buf;
 	channel_end_batch(channel);
-	size_t begin = worker_message_begin(out, type);
-	buf_append(out, fields.ptr, fields.len);
-	wire_end_section(out, begin);
+	worker_message_put(&channel->stream->out.buf, type, fields);
 }
 
 bool state_is_reference(struct slice state)

@@ -6,16 +6,9 @@
 
 #include "transport/channel.h"
 
-static void put_number(struct peer_link *l, enum peer_type type, uint64_t number)
-{
-	size_t begin = peer_begin(link_out(l), type);
-	wire_put_varint(link_out(l), number);
-	wire_end_section(link_out(l), begin);
-}
-
 uint64_t durable_ask(struct peer_link *l)
 {
-	put_number(l, PEER_DURABLE_ASK, ++l->durable.asked);
+	link_put_number(l, PEER_DURABLE_ASK, ++l->durable.asked);
 	return l->durable.asked;
 }
 
@@ -60,14 +53,14 @@ static void report_syncs(struct mesh *m, struct peer_link *l)
 	struct link_durable *d = &l->durable;
 	for (;;) {
 		if (!d->has_begun && l->ack.syncs_at_once && l->ack.has_unsynced) {
-			put_number(l, PEER_SYNC, SYNC_BEGUN);
+			link_put_number(l, PEER_SYNC, SYNC_BEGUN);
 			note_applied(m, d->begun_lsn);
 			l->ack.has_unsynced = false;
 			d->has_begun = true;
 		}
 		if (!d->has_begun || !reaches(m, l, d->begun_lsn))
 			return;
-		put_number(l, PEER_SYNC, SYNC_DONE);
+		link_put_number(l, PEER_SYNC, SYNC_DONE);
 		d->has_begun = false;
 	}
 }
@@ -78,7 +71,7 @@ void durable_step(struct mesh *m, struct peer_link *l)
 		return;
 	report_syncs(m, l);
 	if (l->durable.requested != 0 && reaches(m, l, l->durable.lsn)) {
-		put_number(l, PEER_DURABLE, l->durable.requested);
+		link_put_number(l, PEER_DURABLE, l->durable.requested);
 		l->durable.requested = 0;
 	}
 }

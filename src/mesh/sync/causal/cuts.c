@@ -291,9 +291,8 @@ void cuts_step(struct mesh *m, struct peer_link *l)
 		cuts->awaited = ++cuts->ask;
 	}
 	if (cuts->sent_ask != cuts->ask && link_has_room(l, OUTPUT_BYTES_MAX)) {
-		size_t begin = peer_begin(link_out(l), PEER_CUT_ASK);
-		wire_put_varint(link_out(l), cuts->sent_ask = cuts->ask);
-		wire_end_section(link_out(l), begin);
+		cuts->sent_ask = cuts->ask;
+		link_put_number(l, PEER_CUT_ASK, cuts->sent_ask);
 	}
 }
 

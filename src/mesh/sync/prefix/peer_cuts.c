@@ -192,7 +192,7 @@ static void ask(struct mesh *m, struct peer_link *l)
 		wake_in(m, ASK_US - elapsed_us(m, cut->asked_us));
 		return;
 	}
-	wire_end_section(link_out(l), peer_begin(link_out(l), PEER_CUT_GET));
+	link_put(l, PEER_CUT_GET, (struct slice){ 0 });
 	cut->must_ask = false;
 	cut->is_asking = true;
 	cut->asked_us = m->now.mono_us;

@@ -16,9 +16,8 @@ void sizes_send(const struct mesh *m, struct peer_link *l)
 		bytes += load_acquire(&m->channel[i].page->usage.data_bytes);
 	if (max_u64(bytes, l->sizes.sent) - min_u64(bytes, l->sizes.sent) <= bytes / STEPS)
 		return;
-	const size_t begin = peer_begin(link_out(l), PEER_DATA_SIZE);
-	wire_put_varint(link_out(l), l->sizes.sent = bytes);
-	wire_end_section(link_out(l), begin);
+	l->sizes.sent = bytes;
+	link_put_number(l, PEER_DATA_SIZE, l->sizes.sent);
 }
 
 const struct peer_link *sizes_find_excess(const struct mesh *m)
