@@ -70,6 +70,20 @@ static void on_other_message(struct mesh *m, struct peer_link *l, unsigned type,
 		consensus_on_message(m, l, type, in);
 	else if (type == PEER_PRIMARY)
 		announce_on_primary(m, l, in);
+	else if (type == PEER_OWNERSHIP)
+		ownership_on_announcement(m, l, in);
+	else if (type == PEER_HOSTNAME)
+		ownership_on_hostname(l, in);
+	else if (type == PEER_RELEASE)
+		release_on_release(l, in);
+	else if (type == PEER_RELEASED)
+		release_on_released(m, l, in);
+	else if (type == PEER_LOAD)
+		load_on_rates(l, in);
+	else if (type == PEER_CUT_GET)
+		peer_cuts_on_request(m, &l->cut, in);
+	else if (type == PEER_CUT_VECTORS)
+		peer_cuts_on_answer(m, l, in);
 	else if (type == PEER_DATA_SIZE)
 		l->sizes.theirs = wire_varint(in);
 	else if (type == PEER_WISH)
@@ -84,6 +98,8 @@ static void on_other_message(struct mesh *m, struct peer_link *l, unsigned type,
 		culprits_on_report(m, l, in);
 	else if (type == PEER_ACK_PACE)
 		ack_on_pace(l, in);
+	else if (type == PEER_SYNC)
+		ack_on_sync(m, l, in);
 	else if (type == PEER_BARRIER_ASK)
 		read_barrier_on_ask(m, l, in);
 	else if (type == PEER_BARRIER)
@@ -112,47 +128,6 @@ static void on_other_message(struct mesh *m, struct peer_link *l, unsigned type,
 		audit_relay_on_request(m, l->peer->node_id, in);
 	else if (wire_require(in, type == PEER_AUDITED))
 		audit_on_answer(m, l->peer->node_id, in);
-}
-
-static void on_placement_message(struct mesh *m, struct peer_link *l, unsigned type,
-				 struct wire *in)
-{
-	switch (type) {
-	case PEER_OWNERSHIP:
-		ownership_on_announcement(m, l, in);
-		break;
-	case PEER_HOSTNAME:
-		ownership_on_hostname(l, in);
-		break;
-	case PEER_RELEASE:
-		release_on_release(l, in);
-		break;
-	case PEER_RELEASED:
-		release_on_released(m, l, in);
-		break;
-	case PEER_LOAD:
-		load_on_rates(l, in);
-		break;
-	default:
-		on_other_message(m, l, type, in);
-	}
-}
-
-static void on_parts_message(struct mesh *m, struct peer_link *l, unsigned type, struct wire *in)
-{
-	switch (type) {
-	case PEER_SYNC:
-		ack_on_sync(m, l, in);
-		break;
-	case PEER_CUT_GET:
-		peer_cuts_on_request(m, &l->cut, in);
-		break;
-	case PEER_CUT_VECTORS:
-		peer_cuts_on_answer(m, l, in);
-		break;
-	default:
-		on_placement_message(m, l, type, in);
-	}
 }
 
 static void on_link_message(struct mesh *m, struct peer_link *l, unsigned type, struct wire *in)
@@ -221,7 +196,7 @@ static void on_link_message(struct mesh *m, struct peer_link *l, unsigned type, 
 		definitions_on_peer_notice(m, l, DEFINITION_LIBRARY, in);
 		break;
 	default:
-		on_parts_message(m, l, type, in);
+		on_other_message(m, l, type, in);
 	}
 }
 
