@@ -207,7 +207,7 @@ static uint64_t latest_write_ms(const struct mesh *m, unsigned node_id)
 		const struct vector *v = stored_get(&m->partition[p].applied);
 		for (uint64_t i = 0; i < v->count; i++) {
 			if (span_node(&v->span[i]) == node_id)
-				latest = max_u64(latest, tx_stamp_ms(v->span[i].last));
+				latest = num_max(latest, tx_stamp_ms(v->span[i].last));
 		}
 	}
 	return latest;
@@ -215,7 +215,7 @@ static uint64_t latest_write_ms(const struct mesh *m, unsigned node_id)
 
 static uint64_t seconds_since(const struct mesh *m, uint64_t wall_ms)
 {
-	return (m->now.wall_ms - min_u64(wall_ms, m->now.wall_ms)) / 1000;
+	return (m->now.wall_ms - num_min(wall_ms, m->now.wall_ms)) / 1000;
 }
 
 static unsigned count_sole_copies(const struct mesh *m, const struct peer *peer)

@@ -74,9 +74,9 @@ static void refuse_consistency(struct mesh *m, struct mesh_stream *s, unsigned t
 	connection_end(
 		m, s, PEER_BYE_REFUSED,
 		"consistency is %s on node %u and %s on node %u; set the same mode on every node",
-		consistency_name(max_u64(own, theirs)),
+		consistency_name(num_max(own, theirs)),
 		own > theirs ? m->self.node_id : s->remote.node_id,
-		consistency_name(min_u64(own, theirs)),
+		consistency_name(num_min(own, theirs)),
 		own > theirs ? s->remote.node_id : m->self.node_id);
 }
 
@@ -124,7 +124,7 @@ void handshake_on_hello(struct mesh *m, struct mesh_stream *s, struct wire *in)
 		return;
 	s->remote = (struct identity){ (unsigned)node_id, shards, instance, recoveries };
 	s->protocol_max =
-		(unsigned)max_u64(s->protocol,
+		(unsigned)num_max(s->protocol,
 				  PEER_VERSION_OLDEST + (recoveries >> PEER_HELLO_VERSION_SHIFT));
 	s->phase = PHASE_IDENTIFIED;
 	s->identified_us = m->now.mono_us;

@@ -179,11 +179,11 @@ static bool scan_backlogs(struct mesh *m)
 	if ((m->links > 0 || m->consensus != NULL || prefix_applies(m)) &&
 	    m->now.mono_us >= m->batch_us) {
 		has_grown = scan_to_cut(m, &records);
-		uint64_t pause_us = min_u64(records * US_PER_RECORD, BATCH_MAX_US);
+		uint64_t pause_us = num_min(records * US_PER_RECORD, BATCH_MAX_US);
 		const uint64_t least_records = ack_is_awaited(m) ? LARGE_BATCH_RECORDS : 1;
 		if (has_grown && m->consensus == NULL && m->links > 0 &&
 		    (records >= least_records || m->causal != NULL))
-			m->batch_us = m->now.mono_us + max_u64(pause_us, BATCH_US);
+			m->batch_us = m->now.mono_us + num_max(pause_us, BATCH_US);
 	}
 	if (m->now.mono_us < m->batch_us && (m->causal != NULL || !shard_view_is_quiet(m)))
 		wake_in(m, m->batch_us - m->now.mono_us);
@@ -220,7 +220,7 @@ static bool take_reports(struct mesh *m)
 static bool is_report_due(const struct mesh *m, struct peer_link *l)
 {
 	enum { REPORTS_PER_TICK = 8, TURN_TICKS_MAX = 8 };
-	uint64_t ticks = min_u64((m->links - 1) / REPORTS_PER_TICK + 1, TURN_TICKS_MAX);
+	uint64_t ticks = num_min((m->links - 1) / REPORTS_PER_TICK + 1, TURN_TICKS_MAX);
 	if (m->ticked_us < l->report.due_us)
 		return false;
 	l->report.due_us = m->ticked_us - m->ticked_us % TICK_US + ticks * TICK_US;
@@ -337,7 +337,7 @@ uint64_t mesh_step(struct mesh *m, struct mesh_time now)
 		watch_if_full(m, m->channel[i].stream);
 	}
 	m->tick_us = idle_next_tick_us(m);
-	return max_u64(min_u64(m->deadline_us, m->tick_us), now.mono_us);
+	return num_max(num_min(m->deadline_us, m->tick_us), now.mono_us);
 }
 
 void mesh_close(struct mesh *m, struct mesh_stream *s, const char *cause)

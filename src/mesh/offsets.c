@@ -33,7 +33,7 @@ static struct lag backlog_lag(const struct mesh *m, const struct peer *peer)
 			continue;
 		uint64_t since_us = peer != NULL ? peer->acked_us[i] : m->created_us;
 		lag.bytes += end - acked;
-		lag.ms = max_u64(lag.ms, elapsed_us(m, since_us) / 1000);
+		lag.ms = num_max(lag.ms, elapsed_us(m, since_us) / 1000);
 	}
 	return lag;
 }
@@ -49,12 +49,12 @@ static void add_old_writes(const struct mesh *m, const struct peer *peer, struct
 		/* A peer that has joined or dropped its copy since has lacked it for less time. */
 		const unsigned shard = part->channel->shard;
 		const uint64_t since_ms =
-			max_u64(tx_stamp_ms(part->own_last), peer != NULL ? peer->incarnation : 0);
-		uint64_t ms = m->now.wall_ms - min_u64(since_ms, m->now.wall_ms);
+			num_max(tx_stamp_ms(part->own_last), peer != NULL ? peer->incarnation : 0);
+		uint64_t ms = m->now.wall_ms - num_min(since_ms, m->now.wall_ms);
 		if (peer != NULL && peer->acked[shard] != 0)
-			ms = min_u64(ms, elapsed_us(m, peer->acked_us[shard]) / 1000);
-		lag->bytes = max_u64(lag->bytes, 1);
-		lag->ms = max_u64(lag->ms, ms);
+			ms = num_min(ms, elapsed_us(m, peer->acked_us[shard]) / 1000);
+		lag->bytes = num_max(lag->bytes, 1);
+		lag->ms = num_max(lag->ms, ms);
 	}
 }
 
@@ -66,10 +66,10 @@ struct lag offsets_lag(const struct mesh *m, const struct peer *peer)
 	if (m->consensus == NULL)
 		add_old_writes(m, peer, &lag);
 	else if (peer == NULL || peer->link == NULL || peer->link->consensus.accepted == 0)
-		lag.bytes = max_u64(lag.bytes, 1);
+		lag.bytes = num_max(lag.bytes, 1);
 	/* A peer that is down begins to lag with the first write that it misses. */
 	if (peer != NULL && peer->offsets.current_us != 0)
-		lag.ms = min_u64(lag.ms, elapsed_us(m, peer->offsets.current_us) / 1000);
+		lag.ms = num_min(lag.ms, elapsed_us(m, peer->offsets.current_us) / 1000);
 	return lag;
 }
 
@@ -119,7 +119,7 @@ static void count_syncs(struct mesh *m, struct peer_link *l)
 		own->state_us = m->now.mono_us;
 		peer->offsets.states_sent = peer->states_sent;
 	} else if (own->resync != RESYNC_DONE && !is_catching_up(m, l) &&
-		   has_acked_since(m, peer, max_u64(own->state_us, l->stream->identified_us))) {
+		   has_acked_since(m, peer, num_max(own->state_us, l->stream->identified_us))) {
 		syncs->partial_ok += own->resync == RESYNC_PARTIAL;
 		own->resync = RESYNC_DONE;
 	}
@@ -142,7 +142,7 @@ static void advance(struct mesh *m)
 	uint64_t positions = 0;
 	for (unsigned i = 0; i < m->self.shards; i++)
 		positions += load_acquire(&m->channel[i].page->replica.committed);
-	o->highest = max_u64(o->highest, o->own.value);
+	o->highest = num_max(o->highest, o->own.value);
 	/* Positions can go back when a shard gets new memory. */
 	if (is_replica(m) || (int64_t)(o->own.base + positions - o->highest) < 0)
 		o->own.base = o->highest - positions;
@@ -170,7 +170,7 @@ static uint64_t offset_for(const struct mesh *m, const struct peer_link *l)
 	const uint64_t own = m->offsets.own.value;
 	if (!has_sole_primary(m) || !partset_has(&m->primary.active, 0) || is_catching_up(m, l))
 		return 0;
-	return own - min_u64(own, offsets_lag(m, l->peer).bytes);
+	return own - num_min(own, offsets_lag(m, l->peer).bytes);
 }
 
 void offsets_send(const struct mesh *m, struct peer_link *l)
@@ -180,8 +180,8 @@ void offsets_send(const struct mesh *m, struct peer_link *l)
 		return;
 	struct buf *out = link_out(l);
 	const size_t len = out->len, begin = peer_begin(out, PEER_OFFSET);
-	wire_put_varint(out, min_u64(m->offsets.own.value, OFFSET_MAX));
-	wire_put_varint(out, min_u64(offset_for(m, l), OFFSET_MAX));
+	wire_put_varint(out, num_min(m->offsets.own.value, OFFSET_MAX));
+	wire_put_varint(out, num_min(offset_for(m, l), OFFSET_MAX));
 	if (!m->ownership.is_enabled) {
 		wire_put_varint(out, endpoint_port(e));
 		wire_put_bytes(out, (struct slice){ (const uint8_t *)e->host, strlen(e->host) });
@@ -216,7 +216,7 @@ void offsets_on_offset(struct mesh *m, struct peer_link *l, struct wire *in)
 	l->peer->offsets.value = theirs;
 	if (!has_sole_primary(m))
 		return;
-	m->offsets.highest = max_u64(m->offsets.highest, theirs);
+	m->offsets.highest = num_max(m->offsets.highest, theirs);
 	if (own != 0 && leader_of(m, 0)->node_id == l->peer->node_id)
 		m->offsets.own.value = own;
 	advance(m);

@@ -114,7 +114,7 @@ enum mesh_result rebalance_run(struct mesh *m, const struct mesh_command *c)
 	else
 		placement_balance(plan, weight, m->ownership.factor);
 	bool applies = (describe(m, plan, weight, is_measured, c->out) || resets) && !is_dry;
-	struct pins pins = { max_u64(m->members.table.pins.version + 1, m->now.wall_ms), { 0 } };
+	struct pins pins = { num_max(m->members.table.pins.version + 1, m->now.wall_ms), { 0 } };
 	memcpy(pins.node, plan->pin, sizeof(pins.node));
 	mem_free(plan);
 	if (applies)

@@ -143,7 +143,7 @@ static unsigned read_partition(const struct worker_channel *channel, struct wire
 
 static void note_own_stamp(struct mesh *m, unsigned p, uint64_t stamp)
 {
-	m->partition[p].own_last = max_u64(m->partition[p].own_last, stamp);
+	m->partition[p].own_last = num_max(m->partition[p].own_last, stamp);
 	partset_add(&m->written, p);
 }
 
@@ -300,7 +300,7 @@ static void on_vectors(struct mesh *m, struct worker_channel *channel, struct wi
 			peer_cuts_forget(m);
 		ownership_on_channel_ready(m, channel);
 	}
-	channel->scanned = max_u64(channel->scanned, position);
+	channel->scanned = num_max(channel->scanned, position);
 	channel->clock_ms = clock_ms;
 	channel->membership = membership;
 	channel->membership_hash = channel->polled_membership_hash;
@@ -332,13 +332,13 @@ static void on_cut(struct mesh *m, struct worker_channel *channel, struct wire *
 	}
 	if (in->is_bad)
 		return;
-	channel->scanned = max_u64(channel->scanned, position);
+	channel->scanned = num_max(channel->scanned, position);
 	if (m->causal == NULL) {
 		intake_on_answer(m, channel->shard, number);
 		return;
 	}
 	channel->committed_done = load_acquire(&channel->page->replica.committed_done);
-	channel->committed = max_u64(channel->committed, position);
+	channel->committed = num_max(channel->committed, position);
 	causal_on_shard_cut(m, channel, number, position);
 }
 

@@ -30,11 +30,11 @@ static void describe_link(const struct mesh *m, const struct peer_link *l,
 			  struct mesh_peer_status *row)
 {
 	row->paused_ms = l->report.paused_us != 0 ? elapsed_us(m, l->report.paused_us) / 1000 : 0;
-	const uint64_t copied_us = max_u64(l->transfer.stored_us, l->push.merging_us);
+	const uint64_t copied_us = num_max(l->transfer.stored_us, l->push.merging_us);
 	row->is_copying = copied_us != 0 && l->report.refusal == REFUSAL_NONE &&
 			  m->now.mono_us < copied_us + STALL_US;
 	row->needs_state = offsets_needs_state(m, l);
-	row->lag_ms = max_u64(row->lag_ms, offsets_state_lag_ms(m, l));
+	row->lag_ms = num_max(row->lag_ms, offsets_state_lag_ms(m, l));
 	row->client_port = l->offsets.client_port;
 	memcpy(row->client_host, l->offsets.client_host, sizeof(row->client_host));
 	row->sync_done = l->repair.synced;
@@ -45,7 +45,7 @@ static void describe_link(const struct mesh *m, const struct peer_link *l,
 	PARTSET_EACH (p, &awaited) {
 		const uint64_t behind_ms = elapsed_us(m, l->report.target[p].since_us) / 1000;
 		if (!terms_peer_has_diverged(m, l, p)) /* those writes will never arrive */
-			row->behind_ms = max_u64(row->behind_ms, behind_ms);
+			row->behind_ms = num_max(row->behind_ms, behind_ms);
 	}
 	if (l->report.refusal != REFUSAL_NONE || repair_refusal(m, l) != REFUSAL_NONE)
 		row->state = MESH_PEER_PAUSED;
@@ -74,7 +74,7 @@ static void describe_peer(const struct mesh *m, const struct peer *peer,
 	row->protocol_max = peer->protocol_max;
 	row->member_state = members_row(m, peer->node_id)->state;
 	row->last_contact_ms = peer->contact.wall_ms;
-	row->silent_ms = elapsed_us(m, max_u64(peer->contact.mono_us, m->created_us)) / 1000;
+	row->silent_ms = elapsed_us(m, num_max(peer->contact.mono_us, m->created_us)) / 1000;
 	row->offset = peer->offsets.value;
 	row->bytes_sent = peer->bytes_sent;
 	row->bytes_received = peer->bytes_received;
@@ -157,8 +157,8 @@ void mesh_status(const struct mesh *m, struct mesh_status *ret)
 	memset(ret, 0, offsetof(struct mesh_status, peer));
 	ret->received_ms = ret->stable_ms = UINT64_MAX;
 	for (unsigned i = 0; i < m->self.shards; i++) {
-		ret->received_ms = min_u64(ret->received_ms, m->channel[i].received_ms);
-		ret->stable_ms = min_u64(ret->stable_ms, m->channel[i].stable_ms);
+		ret->received_ms = num_min(ret->received_ms, m->channel[i].received_ms);
+		ret->stable_ms = num_min(ret->stable_ms, m->channel[i].stable_ms);
 	}
 	ret->catch_up = m->catch_up.state;
 	ret->awaits_cluster = catch_up_awaits_cluster(m);
@@ -168,7 +168,7 @@ void mesh_status(const struct mesh *m, struct mesh_status *ret)
 	ret->members = members_count(m);
 	ret->revived_id = (uint16_t)m->members.revived.node_id;
 	ret->revived_min_ago =
-		(uint16_t)min_u64(elapsed_us(m, m->members.revived.noticed_us) / 60000000,
+		(uint16_t)num_min(elapsed_us(m, m->members.revived.noticed_us) / 60000000,
 				  UINT16_MAX);
 	ret->protocol = m->members.saved_protocol;
 	ret->protocol_max = m->members.protocol_max;

@@ -102,7 +102,7 @@ static const char *check_partitions(const struct mesh *m)
 static bool have_owners_confirmed(const struct mesh *m, unsigned p)
 {
 	const struct ownership *own = &m->ownership;
-	for (unsigned i = 0; i < min_u64(own->factor, own->placement.count); i++) {
+	for (unsigned i = 0; i < num_min(own->factor, own->placement.count); i++) {
 		const struct peer_link *l = link_of_node(m, own->placement.rank[p][i]);
 		if (l != NULL && !partset_has(&l->release.confirmed, p))
 			return false;

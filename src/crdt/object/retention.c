@@ -5,6 +5,7 @@
 #include "object/retention.h"
 
 #include "bulkhead/base/fault.h"
+#include "bulkhead/base/num.h"
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/replicated.h"
 #include "replica-local.h"
@@ -19,16 +20,6 @@ enum {
 	GROWTH_BYTES_MIN = 1 << 20,
 };
 
-static uint64_t later(uint64_t a, uint64_t b)
-{
-	return a > b ? a : b;
-}
-
-static uint64_t earlier(uint64_t a, uint64_t b)
-{
-	return a < b ? a : b;
-}
-
 static uint64_t now(const struct replica *r)
 {
 	return shard_steady_ms(r->sh);
@@ -41,7 +32,7 @@ static uint64_t before(uint64_t time_ms, uint64_t ms)
 
 static uint64_t age(const struct replica *r, uint64_t time_ms)
 {
-	return later(now(r), time_ms) - time_ms;
+	return num_max(now(r), time_ms) - time_ms;
 }
 
 static bool is_short(const struct replica *r)
@@ -59,7 +50,7 @@ static bool is_waiting(const struct replica *r)
 void retention_init(struct replica *r)
 {
 	r->retention.last_stable_ms = r->retention.last_heard_ms = now(r);
-	r->retention.apart_stamp = earlier(r->retention.apart_stamp, r->sh->page->hlc);
+	r->retention.apart_stamp = num_min(r->retention.apart_stamp, r->sh->page->hlc);
 	retention_update(r);
 }
 
@@ -70,7 +61,7 @@ static void update_dropping(struct replica *r)
 	if (!is_waiting(r) || bytes < t->base_bytes)
 		t->base_bytes = bytes;
 	bool has_grown =
-		bytes - t->base_bytes > later(t->base_bytes / GROWTH_SHARE, GROWTH_BYTES_MIN);
+		bytes - t->base_bytes > num_max(t->base_bytes / GROWTH_SHARE, GROWTH_BYTES_MIN);
 	t->is_dropping = is_waiting(r) && (t->is_dropping || has_grown || is_short(r) ||
 					   age(r, t->last_stable_ms) > r->config.expire_hold_ms);
 	r->sh->page->replica.is_dropping_history = t->is_dropping;
@@ -90,11 +81,11 @@ void retention_update(struct replica *r)
 	struct shard *sh = r->sh;
 	update_dropping(r);
 	update_contact(r);
-	uint64_t reclaim_ms = later(r->received_ms, before(now(r), r->config.expire_hold_ms));
+	uint64_t reclaim_ms = num_max(r->received_ms, before(now(r), r->config.expire_hold_ms));
 	if (r->retention.is_dropping)
-		reclaim_ms = later(reclaim_ms, r->retention.heard_ms);
+		reclaim_ms = num_max(reclaim_ms, r->retention.heard_ms);
 	if (is_short(r))
-		reclaim_ms = later(reclaim_ms, before(sh->now_ms, SHORT_HOLD_MS));
+		reclaim_ms = num_max(reclaim_ms, before(sh->now_ms, SHORT_HOLD_MS));
 	sh->recording.reclaim_ms = reclaim_ms;
 }
 
@@ -111,7 +102,7 @@ void retention_on_watermarks(struct replica *r, struct wire *in)
 	r->received_ms = wire_u64(in);
 	r->stable_ms = wire_u64(in);
 	r->has_peers = wire_u8(in) != 0;
-	t->heard_ms = earlier(wire_u64(in), now(r));
+	t->heard_ms = num_min(wire_u64(in), now(r));
 	t->last_stable_ms = r->stable_ms != 0 ? r->stable_ms : t->last_stable_ms;
 	t->last_heard_ms = t->heard_ms != 0 ? t->heard_ms : t->last_heard_ms;
 }
@@ -143,8 +134,8 @@ uint64_t retention_range_limit(const struct replica *r)
 		return tx_stamp_at(r->stable_ms);
 	/* A peer that is connected but slow is waited for as long as possible. */
 	uint64_t hold_ms = is_short(r) ? 0 : r->config.expire_hold_ms;
-	uint64_t heard_ms = later(t->heard_ms, before(now(r), hold_ms));
-	return tx_stamp_at(later(r->stable_ms, before(heard_ms, STABLE_MARGIN_MS)));
+	uint64_t heard_ms = num_max(t->heard_ms, before(now(r), hold_ms));
+	return tx_stamp_at(num_max(r->stable_ms, before(heard_ms, STABLE_MARGIN_MS)));
 }
 
 bool retention_drops_part(const struct replica *r, unsigned partition, uint64_t dot)

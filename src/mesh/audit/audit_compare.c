@@ -36,7 +36,7 @@ bool audit_compare_sums(const struct audit_round *round, struct buf *out)
 	uint64_t keys = 0;
 	for (unsigned i = 0; i < round->copies; i++) {
 		struct wire in = wire_of(slice_of_buf(&round->copy[i].answer[AUDIT_SUMS]));
-		keys = max_u64(keys, wire_varint(&in));
+		keys = num_max(keys, wire_varint(&in));
 		if (!buckets_decode(&dirty, wire_section(&in)) || in.is_bad)
 			return false;
 		const struct slice sums = wire_take(&in, in.left);
@@ -44,7 +44,7 @@ bool audit_compare_sums(const struct audit_round *round, struct buf *out)
 		if (!mark_differences(first, sums, &differing))
 			return false;
 	}
-	uint64_t room = min_u64(1 + LISTED_KEYS / (1 + keys / AUDIT_BUCKETS), LISTED_BUCKETS_MAX);
+	uint64_t room = num_min(1 + LISTED_KEYS / (1 + keys / AUDIT_BUCKETS), LISTED_BUCKETS_MAX);
 	for (unsigned i = 0; i < AUDIT_BUCKETS / 64; i++) {
 		uint64_t left = differing.word[i] & ~dirty.word[i];
 		for (; left != 0 && room > 0; left &= left - 1, room--)
@@ -111,7 +111,7 @@ bool audit_compare_lists(struct audit_round *round)
 		struct finding f = { .db = first->db, .name = first->name };
 		for (; row < end && by_key(first, row) == 0; row++) {
 			f.digest[row->copy] = row->digest;
-			f.bytes = max_u64(f.bytes, row->bytes);
+			f.bytes = num_max(f.bytes, row->bytes);
 		}
 		if (!buckets_have(&dirty, first->bucket) &&
 		    count_equal(&f, round->copies, f.digest[0]) < round->copies)

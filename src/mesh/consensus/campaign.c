@@ -41,12 +41,12 @@ static bool is_founded(const struct mesh *m)
 
 uint64_t campaign_latest_term(const struct mesh *m)
 {
-	uint64_t term = max_u64(vote_state_of(m)->term, m->consensus->log.cut.term);
+	uint64_t term = num_max(vote_state_of(m)->term, m->consensus->log.cut.term);
 	for (unsigned p = 0; p < BH_PARTITIONS; p++)
-		term = max_u64(term, leader_of(m, p)->term);
+		term = num_max(term, leader_of(m, p)->term);
 	for (unsigned i = 0; i < m->links; i++)
-		term = max_u64(term, m->link[i]->consensus.election.term);
-	return max_u64(term, vote_state_of(m)->voters.term);
+		term = num_max(term, m->link[i]->consensus.election.term);
+	return num_max(term, vote_state_of(m)->voters.term);
 }
 
 void campaign_step_down(struct mesh *m)
@@ -71,7 +71,7 @@ void campaign_step_down(struct mesh *m)
 static void pause_campaigns(struct mesh *m)
 {
 	struct consensus *c = m->consensus;
-	const uint64_t us = (uint64_t)CAMPAIGN_US << min_u64(c->campaigns, DOUBLINGS_MAX);
+	const uint64_t us = (uint64_t)CAMPAIGN_US << num_min(c->campaigns, DOUBLINGS_MAX);
 	const uint64_t random = (m->self.instance + vote_state_of(m)->term) * 0x9e3779b97f4a7c15ull;
 	c->campaign_us = m->now.mono_us + us + (random >> 32) % us;
 	c->electable_us = 0;
@@ -173,7 +173,7 @@ static void review_grant(struct mesh *m)
 		return;
 	/* down-after-milliseconds may have been lowered, to end an outage. */
 	c->granted_until_us =
-		min_u64(c->granted_until_us, m->now.mono_us + max_u64(GRANT_US, reach_delay_us(m)));
+		num_min(c->granted_until_us, m->now.mono_us + num_max(GRANT_US, reach_delay_us(m)));
 	/* A holder that is cut off may still use the lease. */
 	if (l == NULL || !l->consensus.has_arrived || l->consensus.election.role == ROLE_PRIMARY)
 		return;

@@ -70,7 +70,7 @@ static void release_replies(struct mesh *m)
 					   cut->index <= c->log.committed;) {
 		for (unsigned i = 0; i < m->self.shards; i++) {
 			shards |= (uint64_t)(cut->mark[i] > c->commit.position[i]) << i;
-			c->commit.position[i] = max_u64(c->commit.position[i], cut->mark[i]);
+			c->commit.position[i] = num_max(c->commit.position[i], cut->mark[i]);
 		}
 		cut_queue_pop(&c->log.uncommitted);
 	}
@@ -130,7 +130,7 @@ static uint64_t progress_of(const struct mesh *m, const struct peer *peer)
 		return 0;
 	if (accepted > log->committed || m->now.mono_us < peer->link->push.merging_us)
 		return m->now.mono_us;
-	return max_u64(peer->link->transfer.stored_us, peer->link->flow.progress_us);
+	return num_max(peer->link->transfer.stored_us, peer->link->flow.progress_us);
 }
 
 static uint64_t could_follow(const struct mesh *m, const struct peer *peer)
@@ -178,7 +178,7 @@ static void renew_lease(struct mesh *m)
 	/* A grant counts from when its heartbeat was sent, which is before the replica began to
 	 * wait. LEASE_US stops the workers soon if gossip dies. */
 	m->primary.lease_us = is_granted && c->log.committed != 0
-				      ? min_u64(granted_us + GRANT_TRUSTED_US, now_us + LEASE_US)
+				      ? num_min(granted_us + GRANT_TRUSTED_US, now_us + LEASE_US)
 				      : 0;
 	BH_ASSERT(m->primary.lease_us < granted_us + GRANT_US);
 	if (is_granted)
@@ -214,8 +214,8 @@ static void lead(struct mesh *m, bool is_tick)
 	} else if (is_tick) {
 		const uint64_t own_us = acknowledge(m) > c->log.committed ? m->now.mono_us : 0;
 		c->commit.progress_us =
-			max_u64(c->commit.progress_us, majority_value(m, own_us, progress_of));
-		c->settled_us = max_u64(c->settled_us, c->commit.progress_us);
+			num_max(c->commit.progress_us, majority_value(m, own_us, progress_of));
+		c->settled_us = num_max(c->settled_us, c->commit.progress_us);
 	}
 	renew_lease(m);
 }
@@ -227,7 +227,7 @@ void commit_step(struct mesh *m, bool is_tick)
 	if (m->consensus->role == ROLE_PRIMARY)
 		lead(m, is_tick);
 	else if (log->source != NULL)
-		log->committed = max_u64(log->committed, log->source->consensus.committed);
+		log->committed = num_max(log->committed, log->source->consensus.committed);
 	release_replies(m);
 }
 
@@ -262,13 +262,13 @@ void commit_on_accepted(struct mesh *m, struct peer_link *l, struct wire *in)
 	/* A cut or a time that this node never sent would give it a false commit or lease. */
 	if (!wire_require(in, index <= log->held && stamp <= m->now.mono_us))
 		return;
-	l->consensus.accepted = max_u64(l->consensus.accepted, index);
+	l->consensus.accepted = num_max(l->consensus.accepted, index);
 	if (index >= l->push.merging_index)
 		l->push.merging_us = 0;
 	if (index != 0) /* so that the peer can be told if it returns with less */
 		peer->witness.cut = (struct cut_id){ term, index };
 	if (counts(l))
-		peer->granted_us = max_u64(peer->granted_us, stamp);
+		peer->granted_us = num_max(peer->granted_us, stamp);
 }
 
 /* ---- a replica ---- */
@@ -289,14 +289,14 @@ static void grant(struct mesh *m, struct peer_link *l)
 	c->is_due |= election_state_is_free(m) || c->holder != l->peer->node_id;
 	c->holder = l->peer->node_id;
 	c->holder_term = c->log.term;
-	const uint64_t grant_us = min_u64(m->members.detection.silence_us, GRANT_US);
+	const uint64_t grant_us = num_min(m->members.detection.silence_us, GRANT_US);
 	/* An earlier grant may have been longer. */
 	const uint64_t promised_us =
 		FAULT_BREAKS("detection.change")
 			? 0
-			: min_u64(c->granted_until_us, m->now.mono_us + GRANT_US);
+			: num_min(c->granted_until_us, m->now.mono_us + GRANT_US);
 	c->granted_until_us =
-		max_u64(promised_us, m->now.mono_us + max_u64(grant_us, reach_delay_us(m)));
+		num_max(promised_us, m->now.mono_us + num_max(grant_us, reach_delay_us(m)));
 	l->consensus.echoed_stamp =
 		reach_backdate(l->consensus.stamp,
 			       (GRANT_US - grant_us) * GRANT_TRUSTED_US / GRANT_US);

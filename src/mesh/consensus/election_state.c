@@ -42,7 +42,7 @@ uint64_t election_state_stamps_ahead_ms(const struct mesh *m)
 	uint64_t stamp_ms = 0;
 	for (unsigned i = 0; i < m->self.shards; i++) {
 		const uint64_t stamp = __atomic_load_n(&m->channel[i].page->hlc, __ATOMIC_RELAXED);
-		stamp_ms = max_u64(stamp_ms, tx_stamp_ms(stamp));
+		stamp_ms = num_max(stamp_ms, tx_stamp_ms(stamp));
 	}
 	return stamp_ms > m->now.wall_ms + CLOCK_SET_BACK_MS ? stamp_ms - m->now.wall_ms : 0;
 }
@@ -254,8 +254,8 @@ void election_state_on_message(struct mesh *m, struct peer_link *l, struct wire 
 	own->election = s;
 	own->has_arrived = c->is_due = true;
 	/* Each side remembers the other's term, which exposes a node restored from a backup. */
-	l->peer->consensus.witness.term = max_u64(l->peer->consensus.witness.term, s.term);
-	c->witness.term = max_u64(c->witness.term, s.witness.term);
+	l->peer->consensus.witness.term = num_max(l->peer->consensus.witness.term, s.term);
+	c->witness.term = num_max(c->witness.term, s.witness.term);
 	if (cut_precedes(c->witness.cut, s.witness.cut))
 		c->witness.cut = s.witness.cut;
 }

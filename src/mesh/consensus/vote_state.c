@@ -76,7 +76,7 @@ enum recovery_state vote_state_recovery(const struct mesh *m)
 	if (FAULT_BREAKS("strong.forget") && vote_state_of(m)->voters.term != 0)
 		return RECOVERED;
 	/* A loss counts at once, and a recovery only when it is saved. */
-	return (enum recovery_state)min_u64(m->consensus->saved.recovery,
+	return (enum recovery_state)num_min(m->consensus->saved.recovery,
 					    vote_state_of(m)->recovery);
 }
 

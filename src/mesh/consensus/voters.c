@@ -50,7 +50,7 @@ bool voters_adopt(struct mesh *m, const struct voters *theirs)
 /* Returns the largest of 3, 5 and 7 that does not exceed `nodes`, and at least 3. */
 static unsigned fitting_count(unsigned nodes)
 {
-	return (unsigned)max_u64(VOTERS_MIN, (min_u64(nodes, VOTERS_MAX) - 1) | 1);
+	return (unsigned)num_max(VOTERS_MIN, (num_min(nodes, VOTERS_MAX) - 1) | 1);
 }
 
 static void found(const struct mesh *m, struct voters *v)
@@ -169,7 +169,7 @@ static unsigned choose_change(const struct mesh *m, const struct voters *v)
 		if (is_only_successor(m, v, node_id))
 			successor = node_id;
 	}
-	const unsigned wanted = fitting_count((unsigned)max_u64(staying + spares, 1));
+	const unsigned wanted = fitting_count((unsigned)num_max(staying + spares, 1));
 	/* A replacement is added first, so that the cluster tolerates no fewer failures. */
 	if (staying < wanted && spare != 0 && v->count < VOTERS_ROOM)
 		return spare;

@@ -15,7 +15,7 @@ enum { AWAY_US = 3000 * 1000 };
 static bool is_away(const struct mesh *m, const struct peer *peer)
 {
 	return peer->link == NULL &&
-	       elapsed_us(m, max_u64(peer->contact.mono_us, m->created_us)) >= AWAY_US;
+	       elapsed_us(m, num_max(peer->contact.mono_us, m->created_us)) >= AWAY_US;
 }
 
 uint64_t absence_contact_ms(const struct mesh *m)
@@ -24,7 +24,7 @@ uint64_t absence_contact_ms(const struct mesh *m)
 	for (unsigned i = 1; i < m->members.table.rows; i++) {
 		const struct peer *peer = m->members.peer[i];
 		if (peer != NULL && peer->link == NULL && !is_away(m, peer))
-			contact_ms = min_u64(contact_ms, peer->contact.wall_ms);
+			contact_ms = num_min(contact_ms, peer->contact.wall_ms);
 	}
 	return contact_ms;
 }

@@ -154,7 +154,7 @@ static struct address *find_due(struct mesh *m)
 		if (is_probed(a) && elapsed_us(m, a->probed_us) >= a->probe_pause_us) {
 			a->probed_us = m->now.mono_us;
 			a->probe_pause_us =
-				min_u64(a->probe_pause_us * 5 / 4 + PROBE_MIN_US, PROBE_MAX_US);
+				num_min(a->probe_pause_us * 5 / 4 + PROBE_MIN_US, PROBE_MAX_US);
 			return a;
 		}
 	}

@@ -97,7 +97,7 @@ struct form_policy forms_policy(const struct mesh *m)
 	struct form_policy policy = { FORMS_STAY, UNCOPIED_MAX };
 	if (must_merge || (has_all && all_want_any)) {
 		policy.goal = FORMS_TO_MERGEABLE;
-		policy.conversions -= (unsigned)min_u64(count_uncopied(m), UNCOPIED_MAX);
+		policy.conversions -= (unsigned)num_min(count_uncopied(m), UNCOPIED_MAX);
 	} else if (has_all && all_agree) {
 		policy.goal = FORMS_TO_PLAIN;
 	}

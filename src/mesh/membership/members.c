@@ -68,7 +68,7 @@ static void update_peer(struct mesh *m, unsigned index)
 		if (m->peer[slot].node_id != 0)
 			continue;
 		*peer = &m->peer[slot];
-		m->peer_slots = (unsigned)max_u64(m->peer_slots, slot + 1);
+		m->peer_slots = (unsigned)num_max(m->peer_slots, slot + 1);
 		**peer = (struct peer){ .node_id = row->node_id };
 		(*peer)->admitted_version = m->members.version;
 		for (unsigned i = 0; i < m->self.shards; i++)
@@ -155,7 +155,7 @@ void members_set_state(struct mesh *m, unsigned node_id, enum member_state state
 							  : 0;
 	row.state = state;
 	if (member_is_removed(&row))
-		row.removed_ms = max_u64(m->now.wall_ms, max_u64(row.removed_ms, incarnation) + 1);
+		row.removed_ms = num_max(m->now.wall_ms, num_max(row.removed_ms, incarnation) + 1);
 	else
 		row.version++;
 	store_row(m, &row, true);
@@ -180,7 +180,7 @@ void members_open(struct mesh *m, const struct member_table *saved)
 	memcpy(ms->table.cluster_name, m->cluster_name, sizeof(ms->table.cluster_name));
 	store_row(m, &(struct member){ .node_id = m->self.node_id }, false);
 	ms->table.protocol = ms->saved_protocol =
-		(unsigned)max_u64(saved != NULL ? saved->protocol : 0, PEER_VERSION_4);
+		(unsigned)num_max(saved != NULL ? saved->protocol : 0, PEER_VERSION_4);
 	if (saved == NULL)
 		return;
 	ms->table.incarnation = saved->incarnation;

@@ -25,7 +25,7 @@ static void review_detection(struct mesh *m)
 {
 	struct detection *d = &m->members.detection;
 	const uint64_t silence_us =
-		m->links > FAST_LINKS_MAX ? PEER_DOWN_US : min_u64(d->setting_us, PEER_DOWN_US);
+		m->links > FAST_LINKS_MAX ? PEER_DOWN_US : num_min(d->setting_us, PEER_DOWN_US);
 	if (silence_us != d->silence_us)
 		d->changed_us = m->now.mono_us;
 	d->silence_us = silence_us;
@@ -34,7 +34,7 @@ static void review_detection(struct mesh *m)
 void reach_configure(struct mesh *m, const struct mesh_options *options)
 {
 	m->members.detection.setting_us =
-		options->down_after_ms != 0 ? max_u64(options->down_after_ms * 1000, SILENCE_US)
+		options->down_after_ms != 0 ? num_max(options->down_after_ms * 1000, SILENCE_US)
 					    : PEER_DOWN_US;
 	review_detection(m);
 }

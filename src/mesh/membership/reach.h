@@ -13,7 +13,7 @@ static inline uint64_t reach_delay_us(const struct mesh *m)
  * from the stamp, so it needs no knowledge of this node's settings. */
 static inline uint64_t reach_backdate(uint64_t stamp, uint64_t by_us)
 {
-	return FAULT_BREAKS("detection.backdate") ? stamp : stamp - min_u64(stamp, by_us);
+	return FAULT_BREAKS("detection.backdate") ? stamp : stamp - num_min(stamp, by_us);
 }
 
 void reach_configure(struct mesh *m, const struct mesh_options *options);

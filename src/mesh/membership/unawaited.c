@@ -153,7 +153,7 @@ static bool is_banned(const struct mesh *m, const struct member *row, const stru
 {
 	const struct peer *peer = members_peer(m, row->node_id);
 	return member_is_removed(row) ||
-	       s->epoch_start_ms < max_u64(row->removed_ms, peer != NULL ? peer->incarnation : 0);
+	       s->epoch_start_ms < num_max(row->removed_ms, peer != NULL ? peer->incarnation : 0);
 }
 
 /* Returns true if no watermark has waited for the span's last write. A node that joins may bring
@@ -232,12 +232,12 @@ static uint64_t latest_stable_ms(const struct mesh *m)
 {
 	uint64_t latest_ms = 0;
 	for (unsigned i = 0; i < m->self.shards; i++)
-		latest_ms = max_u64(latest_ms, m->members.awaited[i].stable_ms);
+		latest_ms = num_max(latest_ms, m->members.awaited[i].stable_ms);
 	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
 		const struct vector *v = stored_get(&m->partition[p].applied);
 		for (const struct span *s = v->span; s < v->span + v->count; s++) {
 			if (s->first_ms < s->epoch_start_ms)
-				latest_ms = max_u64(latest_ms, s->epoch_start_ms);
+				latest_ms = num_max(latest_ms, s->epoch_start_ms);
 		}
 	}
 	return latest_ms;

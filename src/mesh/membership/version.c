@@ -73,7 +73,7 @@ static unsigned common_version(const struct mesh *m)
 	for (unsigned i = 1; i < ms->table.rows; i++) {
 		const struct peer_link *l = ms->peer[i] != NULL ? ms->peer[i]->link : NULL;
 		if (l != NULL && l->has_members)
-			version = (unsigned)min_u64(version, l->stream->protocol_max);
+			version = (unsigned)num_min(version, l->stream->protocol_max);
 		else if (!member_is_removed(&ms->table.row[i]))
 			return 0;
 	}

@@ -29,7 +29,7 @@ void load_on_rates(struct peer_link *l, struct wire *in)
 	memset(l->rate, 0, sizeof(l->rate));
 	while (in->left > 0) {
 		unsigned p = wire_u8(in);
-		l->rate[p] = (uint32_t)min_u64(wire_varint(in), UINT32_MAX);
+		l->rate[p] = (uint32_t)num_min(wire_varint(in), UINT32_MAX);
 	}
 }
 
@@ -60,7 +60,7 @@ static void adjust(struct mesh *m, unsigned p)
 	struct load *load = &m->load;
 	unsigned extra = load->extra[p], copies = m->ownership.factor + extra;
 	uint64_t rate = load_rate(m, p);
-	uint64_t copies_max = min_u64(load->factor_max, m->ownership.placement.count);
+	uint64_t copies_max = num_min(load->factor_max, m->ownership.placement.count);
 	int trend = (int)load->trend[p];
 	if (copies < copies_max && rate > copies * load->hot_rate)
 		trend = trend > 0 ? trend + 1 : 1;
@@ -87,8 +87,8 @@ void mesh_set_load(struct mesh *m, const uint64_t commands[BH_PARTITIONS])
 	for (unsigned p = 0; p < BH_PARTITIONS && load->sampled_us != 0; p++) {
 		if (commands[p] < load->commands[p])
 			continue;
-		uint64_t count = min_u64(commands[p] - load->commands[p], UINT32_MAX);
-		uint64_t rate = min_u64(count * 1000000 / us, UINT32_MAX);
+		uint64_t count = num_min(commands[p] - load->commands[p], UINT32_MAX);
+		uint64_t rate = num_min(count * 1000000 / us, UINT32_MAX);
 		load->rate[p] = (uint32_t)((load->rate[p] + rate) / 2);
 	}
 	memcpy(load->commands, commands, sizeof(load->commands));

@@ -59,8 +59,8 @@ void ownership_configure(struct mesh *m, const struct mesh_options *options)
 
 unsigned ownership_copies(const struct mesh *m, unsigned p)
 {
-	uint64_t copies = min_u64(m->ownership.factor + m->load.extra[p], COPIES_MAX);
-	return (unsigned)min_u64(copies, m->ownership.placement.count);
+	uint64_t copies = num_min(m->ownership.factor + m->load.extra[p], COPIES_MAX);
+	return (unsigned)num_min(copies, m->ownership.placement.count);
 }
 
 bool ownership_is_owner(const struct mesh *m, unsigned p)
@@ -199,7 +199,7 @@ void ownership_on_announcement(struct mesh *m, struct peer_link *l, struct wire 
 	next.endpoint.peer_port = read_port(in);
 	while (in->left > 0) {
 		unsigned p = wire_u8(in);
-		next.extra[p] = (uint8_t)min_u64(wire_u8(in), COPIES_MAX);
+		next.extra[p] = (uint8_t)num_min(wire_u8(in), COPIES_MAX);
 	}
 	if (m->ownership.factor == 0)
 		next.wants = partset_all();

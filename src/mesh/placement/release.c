@@ -133,7 +133,7 @@ void release_on_dropped(struct mesh *m, struct worker_channel *channel, struct w
 	stored_free(&m->partition[p].fed);
 	m->partition[p].own_last = 0;
 	partset_remove(&m->written, p);
-	channel->scanned = min_u64(channel->scanned, position); /* for writes since the drop */
+	channel->scanned = num_min(channel->scanned, position); /* for writes since the drop */
 	for (unsigned i = 0; i < m->links; i++) {
 		partset_add(&m->link[i]->report.changed, p);
 		partset_remove(&m->link[i]->ack.waiting, p);

@@ -343,7 +343,7 @@ void routes_status(const struct mesh *m, struct mesh_placement_status *ret)
 		ret->incoming += is_owned && h->state[p] != COPY_SERVING;
 		ret->outgoing += !is_owned && h->state[p] != COPY_NONE;
 		ret->hot += m->load.extra[p] > 0;
-		ret->under_replicated += servers[p] < min_u64(h->factor, h->placement.count);
+		ret->under_replicated += servers[p] < num_min(h->factor, h->placement.count);
 		ret->unavailable += servers[p] == 0;
 	}
 }

@@ -189,7 +189,7 @@ static void await_reshard(struct mesh *m, const struct peer_link *l, unsigned fl
 	if (flags & IS_RESHARDING)
 		c->campaign_us = m->now.mono_us + RESTART_GRACE_US;
 	else if (!l->primary.has_arrived) /* it is back, but may be unable to lead */
-		c->campaign_us = min_u64(c->campaign_us, m->now.mono_us + REELECTION_US);
+		c->campaign_us = num_min(c->campaign_us, m->now.mono_us + REELECTION_US);
 }
 
 /* The supervisor keeps the peer port open during a reshard, so a node that cannot be dialed has
@@ -204,9 +204,9 @@ void announce_note_failed_dial(struct mesh *m, const struct address *a)
 			continue;
 		theirs->is_resharding = false;
 		theirs->trusted_until_us =
-			min_u64(theirs->trusted_until_us, m->now.mono_us + CLOSED_WAIT_US);
+			num_min(theirs->trusted_until_us, m->now.mono_us + CLOSED_WAIT_US);
 		if (c != NULL && c->holder == peer->node_id)
-			c->campaign_us = min_u64(c->campaign_us, m->now.mono_us + CLOSED_WAIT_US);
+			c->campaign_us = num_min(c->campaign_us, m->now.mono_us + CLOSED_WAIT_US);
 		events_log(m, true, "node %u has become unreachable during its reshard",
 			   peer->node_id);
 	}

@@ -234,7 +234,7 @@ bool handover_is_drained(struct mesh *m)
 static bool has_last_cut(const struct mesh *m, const struct peer_link *l)
 {
 	const struct cut_log *log = &m->consensus->log;
-	return l != NULL && min_u64(log->committed, l->consensus.accepted) >= log->held;
+	return l != NULL && num_min(log->committed, l->consensus.accepted) >= log->held;
 }
 
 /* This node's own writes are acknowledged at once, all others with the next report. */
@@ -436,7 +436,7 @@ enum handover_kind handover_kind(const struct mesh *m)
 
 void mesh_begin_failover(struct mesh *m, unsigned to, uint64_t timeout_ms, bool is_forced)
 {
-	const uint64_t timeout_us = min_u64(timeout_ms, UINT64_MAX / 2000) * 1000;
+	const uint64_t timeout_us = num_min(timeout_ms, UINT64_MAX / 2000) * 1000;
 	handover_request(m, &(struct handover_request){ .number = 1,
 							.to = to,
 							.until_us = m->now.mono_us + timeout_us,

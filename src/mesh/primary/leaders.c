@@ -176,7 +176,7 @@ void leaders_appoint(struct mesh *m, unsigned p, unsigned node_id, enum primary_
 	const struct identity *id =
 		node_id == m->self.node_id ? &m->self : &link_of_node(m, node_id)->stream->remote;
 	const struct leadership_record record = {
-		.term = min_u64(leader_of(m, p)->term + 1, PRIMARY_TERM_MAX),
+		.term = num_min(leader_of(m, p)->term + 1, PRIMARY_TERM_MAX),
 		.since_ms = m->now.wall_ms,
 		.instance = id->instance,
 		.node_id = (uint16_t)node_id,

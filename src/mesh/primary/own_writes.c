@@ -92,7 +92,7 @@ static uint64_t find_kept_us(const struct shard_samples *samples, const uint64_t
 	uint64_t kept_us = 0;
 	for (unsigned i = 0; i < 2; i++) {
 		if (stamps[i] == 0 || vector_covers(history, stamps[i]))
-			kept_us = max_u64(kept_us, samples->taken_us[i]);
+			kept_us = num_max(kept_us, samples->taken_us[i]);
 	}
 	return kept_us;
 }
@@ -138,7 +138,7 @@ static void take_sample(struct own_writes *own, const struct mesh *m,
 	if (!channel->is_ready || channel->scanned < end)
 		return;
 	if (samples->end != end || samples->arena_epoch != channel->arena_epoch) {
-		if (!is_acknowledged(m, channel->shard, min_u64(samples->end, end)))
+		if (!is_acknowledged(m, channel->shard, num_min(samples->end, end)))
 			return;
 		samples->newer = !samples->newer;
 		samples->end = end;

@@ -19,7 +19,7 @@ void priority_announce(struct mesh *m)
 	*own = m->primary.preferences;
 	if (m->primary.host.cannot_search && !own->is_barred)
 		own->priority =
-			(uint32_t)min_u64(mesh_replica_priority(own) + (uint64_t)SEARCH_PENALTY,
+			(uint32_t)num_min(mesh_replica_priority(own) + (uint64_t)SEARCH_PENALTY,
 					  MESH_PRIORITY_MAX);
 }
 

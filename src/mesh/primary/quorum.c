@@ -28,7 +28,7 @@ enum { RESIGN_US = 1000 * 1000 }; /* without the quorum */
 unsigned quorum_size(const struct mesh *m)
 {
 	unsigned members = members_count(m), setting = m->primary.quorum_setting;
-	return (unsigned)max_u64(setting != 0 ? min_u64(setting, members) : members / 2 + 1, 1);
+	return (unsigned)num_max(setting != 0 ? num_min(setting, members) : members / 2 + 1, 1);
 }
 
 bool quorum_is_informed_by(const struct mesh *m, const struct peer_link *l)
@@ -111,7 +111,7 @@ void quorum_on_lease(struct mesh *m, struct peer_link *l, struct wire *in)
 		own->stamp = stamp;
 		own->stamped_us = m->now.mono_us;
 	}
-	own->echo_us = max_u64(own->echo_us, echo_us);
+	own->echo_us = num_max(own->echo_us, echo_us);
 	m->primary.is_due |= !m->primary.has_quorum;
 }
 
@@ -146,7 +146,7 @@ static void renew_lease(struct mesh *m)
 	while (!is_exempt && until_us > now_us && count_echoes(m, until_us) < size)
 		until_us -= TICK_US;
 	if (pr->has_quorum)
-		pr->lease_us = max_u64(pr->lease_us, until_us);
+		pr->lease_us = num_max(pr->lease_us, until_us);
 
 	bool has_resigned = elapsed_us(m, pr->quorum_us) > RESIGN_US;
 	if (has_resigned && !pr->stance.has_resigned && !partset_is_empty(&pr->active))
@@ -163,16 +163,16 @@ void quorum_note_unlink(const struct mesh *m, const struct peer_link *l)
 	uint64_t *until_us = &l->peer->primary.trusted_until_us;
 	/* The peer's workers may write until its lease ends, even if its gossip has died. */
 	if (!l->primary.stance.has_resigned)
-		*until_us = max_u64(*until_us, min_u64(m->now.mono_us + CLOSED_WAIT_US,
+		*until_us = num_max(*until_us, num_min(m->now.mono_us + CLOSED_WAIT_US,
 						       l->stream->received_us + PEER_DOWN_US));
 }
 
 /* Returns true if this node would accept a replacement for the peer as a primary. */
 static bool is_suspect(const struct mesh *m, const struct peer *peer)
 {
-	if (m->now.mono_us < max_u64(peer->primary.trusted_until_us, m->primary.patient_until_us))
+	if (m->now.mono_us < num_max(peer->primary.trusted_until_us, m->primary.patient_until_us))
 		return false;
-	if (elapsed_us(m, max_u64(peer->primary.working_us, m->created_us)) < reach_delay_us(m))
+	if (elapsed_us(m, num_max(peer->primary.working_us, m->created_us)) < reach_delay_us(m))
 		return false;
 	if (reach_hears(m, peer->link)) /* it is alive, but may have lost its quorum */
 		return peer->link->primary.stance.has_resigned;

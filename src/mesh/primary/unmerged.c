@@ -39,7 +39,7 @@ static uint64_t latest_missing(const struct vector *v, const struct vector *othe
 	uint64_t latest = 0;
 	for (const struct span *s = v->span; s < v->span + v->count; s++) {
 		if (!vector_covers_span(other, s))
-			latest = max_u64(latest, s->last);
+			latest = num_max(latest, s->last);
 	}
 	return latest;
 }
@@ -55,8 +55,8 @@ static bool has_latest_write(const struct mesh *m, const struct peer_link *l, un
 			continue;
 		const struct vector *ours = stored_get(&m->partition[p].applied),
 				    *theirs = stored_get(&l->report.latest[p]);
-		own_stamp = max_u64(own_stamp, latest_missing(ours, theirs));
-		peer_stamp = max_u64(peer_stamp, latest_missing(theirs, ours));
+		own_stamp = num_max(own_stamp, latest_missing(ours, theirs));
+		peer_stamp = num_max(peer_stamp, latest_missing(theirs, ours));
 	}
 	return own_stamp > peer_stamp;
 }

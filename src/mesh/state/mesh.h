@@ -13,6 +13,7 @@
 
 #include "bulkhead/base/colocate.h"
 #include "bulkhead/base/fault.h"
+#include "bulkhead/base/num.h"
 #include "bulkhead/base/pools.h"
 #include "bulkhead/crdt/backlog.h"
 #include "bulkhead/crdt/channel.h"
@@ -586,21 +587,11 @@ static inline bool holds_messages_for(const struct mesh *m, const struct peer_li
 	return m->now.mono_us < l->peer->messages.until_us;
 }
 
-static inline uint64_t min_u64(uint64_t a, uint64_t b)
-{
-	return a < b ? a : b;
-}
-
-static inline uint64_t max_u64(uint64_t a, uint64_t b)
-{
-	return a > b ? a : b;
-}
-
 /* Returns the pool's limit, for one link if the peers share it. At least a window fits. */
 static inline uint64_t memory_share(const struct mesh *m, enum pool pool)
 {
-	const uint64_t holders = pool_rule(pool)->among == AMONG_PEERS ? max_u64(m->links, 1) : 1;
-	return max_u64(pool_limit(pool, m->node_memory / holders), WINDOW_BYTES);
+	const uint64_t holders = pool_rule(pool)->among == AMONG_PEERS ? num_max(m->links, 1) : 1;
+	return num_max(pool_limit(pool, m->node_memory / holders), WINDOW_BYTES);
 }
 
 /* Of deltas that wait for a worker or for their context. */
@@ -627,7 +618,7 @@ static inline uint64_t stall_limit_us(const struct mesh *m)
 
 static inline void wake_in(struct mesh *m, uint64_t us)
 {
-	m->deadline_us = min_u64(m->deadline_us, m->now.mono_us + us);
+	m->deadline_us = num_min(m->deadline_us, m->now.mono_us + us);
 }
 
 static inline struct buf *link_out(struct peer_link *l)

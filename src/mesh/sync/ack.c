@@ -193,7 +193,7 @@ static void note_durable(struct mesh *m, struct link_ack *ack, const uint64_t *p
 {
 	for (unsigned i = 0; i < m->self.shards; i++) {
 		m->acked_version += ack->durable[i] < positions[i];
-		ack->durable[i] = max_u64(ack->durable[i], positions[i]);
+		ack->durable[i] = num_max(ack->durable[i], positions[i]);
 	}
 }
 
@@ -334,7 +334,7 @@ void mesh_good_peers(const struct mesh *m, uint64_t max_lag_ms, struct mesh_good
 			ret->of[p]++;
 	}
 	PARTSET_EACH (p, &m->ownership.serves)
-		ret->least = (uint8_t)min_u64(ret->least, ret->of[p]);
+		ret->least = (uint8_t)num_min(ret->least, ret->of[p]);
 }
 
 uint64_t mesh_acked_version(const struct mesh *m)

@@ -99,7 +99,7 @@ static bool is_obsolete(const struct mesh *m, const struct definition_state *sta
 {
 	uint64_t stable_ms = UINT64_MAX;
 	for (unsigned i = 0; i < m->self.shards && !state->is_present; i++)
-		stable_ms = min_u64(stable_ms, m->channel[i].stable_ms);
+		stable_ms = num_min(stable_ms, m->channel[i].stable_ms);
 	return definition_is_obsolete(state, stable_ms);
 }
 
@@ -250,7 +250,7 @@ static void answer_peer(struct peer_link *l, const struct known_definition *e)
 	if (e->body.len == 0)
 		return;
 	if (!link_has_room(l, OUTPUT_BYTES_MAX)) {
-		sent->offered = min_u64(sent->offered, e->changed - 1);
+		sent->offered = num_min(sent->offered, e->changed - 1);
 		return;
 	}
 	size_t begin = begin_message(l, e->kind);

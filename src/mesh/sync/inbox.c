@@ -239,7 +239,7 @@ static void count_exempt(const struct mesh *m, struct peer_link *l)
 	l->inbox.exempt_bytes = 0;
 	PARTSET_EACH (p, &m->holding)
 		l->inbox.exempt_bytes +=
-			min_u64(fifo_len(&l->inbox.held[p]), m->partition[p].repair.hold_bytes);
+			num_min(fifo_len(&l->inbox.held[p]), m->partition[p].repair.hold_bytes);
 }
 
 static bool inbox_is_full(const struct peer_link *l)

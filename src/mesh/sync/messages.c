@@ -65,9 +65,9 @@ static void resume(const struct mesh *m, struct peer_link *l)
 	held->until_us = 0;
 	for (unsigned i = 0; i < m->self.shards && is_valid; i++) {
 		struct cursor *c = &l->push.cursor[i];
-		c->published = max_u64(held->position[i],
+		c->published = num_max(held->position[i],
 				       load_acquire(&m->channel[i].page->replica.begin));
-		c->position = min_u64(c->position, c->published);
+		c->position = num_min(c->position, c->published);
 		l->push.has_more = true;
 	}
 }

@@ -103,7 +103,7 @@ static void begin_replay(struct peer_link *l, const struct worker_channel *chann
 		wire_put_u8(link_out(l), p);
 		partset_remove(&l->push.requested, p);
 		partset_add(&l->push.replaying, p);
-		c->position = min_u64(c->position, l->push.resume[p]);
+		c->position = num_min(c->position, l->push.resume[p]);
 		l->push.resume[p] = c->replay_end;
 	}
 	wire_end_section(link_out(l), begin);
@@ -123,7 +123,7 @@ static void end_replay(struct peer_link *l, const struct worker_channel *channel
 /* Returns the position up to which records may be sent. */
 static uint64_t end_of(const struct cursor *c, const struct worker_channel *channel)
 {
-	return c->limit != 0 ? min_u64(c->limit - 1, channel->committed) : channel->committed;
+	return c->limit != 0 ? num_min(c->limit - 1, channel->committed) : channel->committed;
 }
 
 static bool is_at_end(const struct cursor *c, const struct worker_channel *channel)
@@ -134,8 +134,8 @@ static bool is_at_end(const struct cursor *c, const struct worker_channel *chann
 static void move_to(struct cursor *c, uint64_t position)
 {
 	c->position = position;
-	c->live = max_u64(c->live, position);
-	c->published = max_u64(c->published, position);
+	c->live = num_max(c->live, position);
+	c->published = num_max(c->published, position);
 }
 
 /* Returns the record at the cursor, or NULL at the end. Of a large delta it has only the head. */
@@ -189,7 +189,7 @@ static bool replay_takes(const struct mesh *m, struct peer_link *l, const struct
 	const unsigned p = delta.partition;
 	const struct vector *theirs = stored_get(&push->theirs[p]);
 	if (!vector_includes(theirs, &delta.context)) {
-		push->resume[p] = min_u64(push->resume[p], r->cursor->position);
+		push->resume[p] = num_min(push->resume[p], r->cursor->position);
 		return false;
 	}
 	stored_add(&push->theirs[p], &delta.span);
@@ -270,7 +270,7 @@ static bool send_piece(struct batch *b, const struct reader *r, struct frame *f)
 		wire_put_u8(b->out, PEER_ITEM_DELTA);
 		delta_put_piece(b->out, delta.head, record.payload_bytes, f->offset,
 				record.payload);
-		b->link->push.merging_us = max_u64(b->link->push.merging_us, b->m->now.mono_us);
+		b->link->push.merging_us = num_max(b->link->push.merging_us, b->m->now.mono_us);
 		f->offset += record.payload.len;
 		if (f->offset < record.payload_bytes)
 			return true;
@@ -303,7 +303,7 @@ static void put_stub(struct batch *b, enum peer_item item, const struct delta *d
 	wire_put_u8(b->records, item);
 	delta_put_piece(b->records, delta->head, length, length, (struct slice){ 0 });
 	push->merging_us =
-		max_u64(push->merging_us, b->m->now.mono_us) + length / MERGED_BYTES_PER_US;
+		num_max(push->merging_us, b->m->now.mono_us) + length / MERGED_BYTES_PER_US;
 	if (b->m->consensus != NULL)
 		push->merging_index = b->m->consensus->log.held;
 }
@@ -496,7 +496,7 @@ static uint64_t find_durable_lsn(const struct mesh *m, const struct worker_chann
 		if (part.end > load_acquire(&log->synced) ||
 		    !is_known_final(m, channel->shard, &part))
 			break;
-		lsn = max_u64(lsn, part.end);
+		lsn = num_max(lsn, part.end);
 	}
 	atomic_thread_fence(memory_order_acquire); /* a running worker overwrites the parts */
 	return channel->page->is_recovering ? lsn : stable;
@@ -510,7 +510,7 @@ uint64_t push_oldest_unsent(const struct mesh *m, const struct worker_channel *c
 		const struct peer_link *l = m->link[i];
 		const struct cursor *c = &l->push.cursor[channel->shard];
 		if (sends_writes_to(m, l))
-			oldest = min_u64(oldest,
+			oldest = num_min(oldest,
 					 l->report.refusal == REFUSAL_NONE ? c->position : c->live);
 	}
 	return oldest;
@@ -549,7 +549,7 @@ static void choose_cut(const struct mesh *m, struct link_push *push, uint64_t ro
 	for (unsigned i = 0; i < m->self.shards; i++) {
 		struct cursor *c = &push->cursor[i];
 		is_beyond |= c->live + 1 > c->limit;
-		c->limit = max_u64(c->limit, c->live + 1);
+		c->limit = num_max(c->limit, c->live + 1);
 		from[i] = c->limit - 1;
 	}
 	const bool replays = is_replaying(m, push);
@@ -598,7 +598,7 @@ static void review_cursor(struct mesh *m, struct peer_link *l, const struct work
 		end_replay(l, channel);
 	if (!is_at_end(c, channel)) {
 		l->push.has_more = true; /* nothing announces an fsync */
-		wake_in(m, max_u64(BATCH_US, elapsed_us(m, c->blocked_us) / 4));
+		wake_in(m, num_max(BATCH_US, elapsed_us(m, c->blocked_us) / 4));
 	} else if (!prefix_applies(m) || c->position >= channel->committed) {
 		c->blocked_us = 0;
 	} else if (c->position < m->live_cuts.latest[channel->shard]) {
@@ -616,7 +616,7 @@ void push_send(struct mesh *m, struct peer_link *l)
 	struct reader reader[BH_SHARDS_MAX];
 	struct batch b = { .m = m, .link = l, .out = link_out(l), .reader = reader };
 	b.marks_parts = prefix_applies(m);
-	b.room = max_u64(flow_room(l), BATCH_BYTES_MIN);
+	b.room = num_max(flow_room(l), BATCH_BYTES_MIN);
 	for (unsigned i = 0; i < m->self.shards; i++) {
 		begin_replay(l, &m->channel[i]);
 		reader[i] = (struct reader){

@@ -153,7 +153,7 @@ void read_barrier_step(struct mesh *m)
 
 void mesh_want_barrier(struct mesh *m, uint64_t since_us)
 {
-	m->barrier.wanted_us = max_u64(m->barrier.wanted_us, since_us);
+	m->barrier.wanted_us = num_max(m->barrier.wanted_us, since_us);
 }
 
 uint64_t mesh_barrier_us(const struct mesh *m)

@@ -108,7 +108,7 @@ void records_rewind(struct record_file *f, uint64_t end)
 	if (end == f->end)
 		return;
 	f->end = end;
-	f->synced = min_u64(f->synced, end);
+	f->synced = num_min(f->synced, end);
 	start_write(f, false);
 }
 

@@ -74,7 +74,7 @@ void repair_pause(struct mesh *m, unsigned p, enum refusal refusal, const struct
 			refusal == REFUSAL_TOO_LARGE ||
 			(is_state && (refusal == REFUSAL_MEMORY || refusal == REFUSAL_DISK) &&
 			 m->consensus == NULL);
-		r->backoff_us = min_u64(max_u64(2 * r->backoff_us, RETRY_MIN_US),
+		r->backoff_us = num_min(num_max(2 * r->backoff_us, RETRY_MIN_US),
 					is_costly ? RETRY_COSTLY_US : RETRY_MAX_US);
 		r->retry_us = m->now.mono_us + r->backoff_us;
 		r->turn++;
@@ -177,7 +177,7 @@ void repair_hold_deltas(struct mesh *m, unsigned p, uint64_t state_bytes)
 {
 	struct repair *r = &m->partition[p].repair;
 	uint64_t extra_bytes = memory_share(m, POOL_SYNC_DELTAS);
-	r->hold_bytes = max_u64(r->hold_bytes, extra_bytes + state_bytes);
+	r->hold_bytes = num_max(r->hold_bytes, extra_bytes + state_bytes);
 	partset_add(&m->holding, p);
 }
 

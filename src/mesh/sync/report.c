@@ -86,11 +86,11 @@ void report_send(struct mesh *m, struct peer_link *l)
 		bool is_current = c->position >= channel->committed && l->push.unsent.len == 0;
 		/* An answer from before the clock was set back may promise too much (ADR 167). */
 		const uint64_t clock_ms =
-			min_u64(channel->clock_ms, m->now.wall_ms + CLOCK_SKEW_MAX_MS);
+			num_min(channel->clock_ms, m->now.wall_ms + CLOCK_SKEW_MAX_MS);
 		wire_put_u8(out, activity_of(m, channel, c));
 		wire_put_u64(out, clock_ms);
 		wire_put_u64(out,
-			     is_current ? max_u64(clock_ms + 1, m->now.wall_ms) : c->pushed_ms);
+			     is_current ? num_max(clock_ms + 1, m->now.wall_ms) : c->pushed_ms);
 		wire_put_u64(out, channel->membership_hash);
 	}
 	/* A node that was empty and is torn has nothing for which an election should wait. */
@@ -137,7 +137,7 @@ static uint64_t cluster_clock_ms(const struct mesh *m, bool has_peers)
 {
 	uint64_t clock_ms = has_peers ? 0 : m->now.wall_ms;
 	for (unsigned i = 0; i < m->links; i++)
-		clock_ms = max_u64(clock_ms, m->link[i]->report.last_ms);
+		clock_ms = num_max(clock_ms, m->link[i]->report.last_ms);
 	return clock_ms;
 }
 
@@ -146,7 +146,7 @@ static uint64_t latest_lost_stamp(const struct mesh *m, const struct worker_chan
 	uint64_t latest = 0;
 	PARTSET_RANGE (p, &m->ownership.wants, channel->first, channel->end) {
 		const struct mesh_partition *part = &m->partition[p];
-		if (part->own_reported > max_u64(latest, part->own_last))
+		if (part->own_reported > num_max(latest, part->own_last))
 			latest = part->own_reported;
 	}
 	return latest;
@@ -205,7 +205,7 @@ static void read_shard(struct remote_shard *shard, struct wire *in)
 	shard->is_stalled = activity != ACTIVITY_RUNNING;
 	shard->is_loading = activity == ACTIVITY_LOADING;
 	shard->is_unsynced = activity == ACTIVITY_UNSYNCED;
-	shard->clock_ms = max_u64(shard->clock_ms, wire_u64(in));
+	shard->clock_ms = num_max(shard->clock_ms, wire_u64(in));
 	shard->pushed_ms = wire_u64(in);
 	uint64_t membership_hash = wire_u64(in);
 	if (membership_hash != shard->membership_hash)
@@ -221,7 +221,7 @@ static void note_own_stamps(struct mesh *m, unsigned p, const struct vector *v)
 	for (const struct span *s = v->span; s < v->span + v->count; s++) {
 		if (span_node(s) != m->self.node_id)
 			continue;
-		part->own_reported = max_u64(part->own_reported, s->last);
+		part->own_reported = num_max(part->own_reported, s->last);
 		if (!vector_covers(stored_get(&part->fed), s->last))
 			unawaited_note_lost_epoch(m, s->epoch_start_ms);
 	}
@@ -271,7 +271,7 @@ struct watermarks {
 static void limit_watermarks(struct watermarks *h, const struct remote_shard *shard,
 			     uint64_t received_ms)
 {
-	h->received_ms = min_u64(h->received_ms, received_ms);
+	h->received_ms = num_min(h->received_ms, received_ms);
 	h->is_agreed &=
 		shard->membership_hash == h->membership_hash && received_ms > shard->membership_ms;
 }
@@ -296,7 +296,7 @@ static void advance_watermarks(struct mesh *m, struct worker_channel *channel,
 		await_later_reports(m, channel); /* by the corrected clock */
 	if (m->links > 0 && h.received_ms < channel->blind_until_ms)
 		return;
-	channel->heard_ms = min_u64(h.received_ms, absence_contact_ms(m));
+	channel->heard_ms = num_min(h.received_ms, absence_contact_ms(m));
 	if (membership_hash == 0)
 		return;
 	channel->received_ms = h.received_ms;

@@ -70,7 +70,7 @@ bool rounds_settle(struct mesh *m)
 		is_decided &= staged == load_acquire(&m->channel[0].page->round.staged);
 		is_applied &= !is_in_round;
 		is_alone |= is_in_round && load_acquire(&page->round.is_alone);
-		r->number = max_u64(r->number, staged);
+		r->number = num_max(r->number, staged);
 	}
 	wake_in(m, BATCH_US);
 	if ((is_decided || is_alone) && !is_applied) {

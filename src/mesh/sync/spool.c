@@ -119,7 +119,7 @@ void spool_start_over(struct mesh *m, unsigned p)
 
 static void write_record(struct mesh *m, struct spool *s)
 {
-	const uint64_t len = min_u64(fifo_len(&s->unwritten), RECORD_BYTES);
+	const uint64_t len = num_min(fifo_len(&s->unwritten), RECORD_BYTES);
 	struct buf *record = &channel_of(m)->chunk;
 	buf_clear(record);
 	wire_put_u8(record, FILE_VERSION);

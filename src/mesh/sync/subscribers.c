@@ -62,7 +62,7 @@ void subscribers_on_peer_counts(struct mesh *m, struct peer_link *l, struct wire
 	const struct origin_link o = { s, &l->subscribers.theirs };
 	for (struct channel_count c; subscribers_read(in, &c);) {
 		if (s->is_on && wire_require(in, c.clients <= UINT32_MAX) &&
-		    fits(m, o.theirs, max_u64(s->link_bytes, s->remote.bytes), &c))
+		    fits(m, o.theirs, num_max(s->link_bytes, s->remote.bytes), &c))
 			set_remote(&o, c.name, c.clients);
 	}
 }
@@ -133,7 +133,7 @@ void subscribers_on_worker_counts(struct mesh *m, struct worker_channel *channel
 		drop_shard(m, channel);
 	for (struct channel_count c; subscribers_read(in, &c);) {
 		if (fits(m, own, own->bytes, &c))
-			channel_counts_set(own, c.name, min_u64(c.clients, UINT32_MAX));
+			channel_counts_set(own, c.name, num_min(c.clients, UINT32_MAX));
 	}
 }
 

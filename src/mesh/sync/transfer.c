@@ -49,7 +49,7 @@ void transfer_on_request(struct mesh *m, struct peer_link *l, enum peer_type typ
 	}
 	if (type == PEER_COPY_ACK) {
 		if (asked.attempt == copy->attempt && asked.id == copy->id)
-			copy->acked = min_u64(asked.acked, copy->sent);
+			copy->acked = num_min(asked.acked, copy->sent);
 		l->transfer.stored_us = m->now.mono_us;
 		return;
 	}
@@ -138,7 +138,7 @@ static void queue_chunks(struct peer_link *l, struct slice state)
 {
 	struct buf *out = &l->transfer.chunks.buf;
 	for (struct wire rest = wire_of(state); rest.left > 0;) {
-		struct slice chunk = wire_take(&rest, min_u64(rest.left, CHUNK_BYTES));
+		struct slice chunk = wire_take(&rest, num_min(rest.left, CHUNK_BYTES));
 		size_t begin = peer_begin(out, PEER_STATE_CHUNK);
 		wire_put_u8(out, rest.left == 0);
 		buf_append(out, chunk.ptr, chunk.len);
@@ -185,7 +185,7 @@ static void queue_answer(const struct dump *dump)
 static uint64_t unacked_max(const struct mesh *m)
 {
 	const uint64_t share = m->node_memory != 0 ? m->node_memory / UNACKED_SHARE : UINT64_MAX;
-	return min_u64(max_u64(share, UNACKED_BYTES_MIN), UNACKED_BYTES_MAX);
+	return num_min(num_max(share, UNACKED_BYTES_MIN), UNACKED_BYTES_MAX);
 }
 
 /* Returns BH_PARTITIONS if the peer can be sent nothing from this worker now. */
@@ -259,7 +259,7 @@ void transfer_dump(struct mesh *m, struct worker_channel *channel)
 	if (dump->stage == DUMP_MADE) {
 		if (dump->link != NULL && channel_sends_only_durable(m, channel) &&
 		    channel_durable_lsn(channel) < dump->lsn) {
-			wake_in(m, max_u64(BATCH_US, elapsed_us(m, dump->since_us) / 4));
+			wake_in(m, num_max(BATCH_US, elapsed_us(m, dump->since_us) / 4));
 			return;
 		}
 		if (dump->link != NULL && dump->kind == WORKER_PIECE)

@@ -51,7 +51,7 @@ void mesh_connected(struct mesh *m, struct mesh_stream *s)
 
 static void schedule_redial(struct mesh *m, struct address *a, enum peer_bye kind)
 {
-	uint64_t backoff_us = min_u64((uint64_t)a->failures++ * TICK_US, REDIAL_MAX_US);
+	uint64_t backoff_us = num_min((uint64_t)a->failures++ * TICK_US, REDIAL_MAX_US);
 	a->is_refused = kind == PEER_BYE_REFUSED || kind == PEER_BYE_REMOVED;
 	bool is_hopeless = a->is_refused || address_is_of_removed(m, a);
 	a->dial_us = m->now.mono_us + (is_hopeless ? REDIAL_REFUSED_US : TICK_US + backoff_us);

@@ -15,7 +15,7 @@ uint64_t durable_ask(struct peer_link *l)
 static void note_applied(const struct mesh *m, uint64_t *ret_lsn)
 {
 	for (unsigned i = 0; i < m->self.shards; i++)
-		ret_lsn[i] = max_u64(m->channel[i].vectors_lsn, m->channel[i].libraries_lsn);
+		ret_lsn[i] = num_max(m->channel[i].vectors_lsn, m->channel[i].libraries_lsn);
 }
 
 void durable_on_ask(const struct mesh *m, struct peer_link *l, struct wire *in)
@@ -26,7 +26,7 @@ void durable_on_ask(const struct mesh *m, struct peer_link *l, struct wire *in)
 
 void durable_on_answer(struct peer_link *l, struct wire *in)
 {
-	l->durable.confirmed = min_u64(wire_varint(in), l->durable.asked);
+	l->durable.confirmed = num_min(wire_varint(in), l->durable.asked);
 }
 
 /* Returns true if the WALs are durable up to `lsn`. If not, syncs them for a peer that waits. */

@@ -58,7 +58,7 @@ void flow_open(const struct mesh *m, struct peer_link *l)
 	l->flow.credit = stream_total(l) + WINDOW_MIN;
 	l->flow.granted = l->stream->total_received + WINDOW_MIN;
 	/* The handshake took at least one round trip, and unlike a probe it followed no data. */
-	l->flow.round_trip_us = min_u64(elapsed_us(m, l->stream->opened_us), ROUND_TRIP_MAX_US);
+	l->flow.round_trip_us = num_min(elapsed_us(m, l->stream->opened_us), ROUND_TRIP_MAX_US);
 }
 
 void flow_on_received(const struct mesh *m, struct peer_link *l, struct wire *in)
@@ -69,7 +69,7 @@ void flow_on_received(const struct mesh *m, struct peer_link *l, struct wire *in
 	uint64_t credit = wire_varint(in);
 	if (!wire_require(in, total >= f->confirmed && total <= l->stream->total_sent))
 		return;
-	f->credit = max_u64(f->credit, total + credit);
+	f->credit = num_max(f->credit, total + credit);
 	if (f->confirmed < f->backlog_end && !is_busy)
 		f->progress_us = m->now.mono_us;
 	decay(m, f);
@@ -80,7 +80,7 @@ void flow_on_received(const struct mesh *m, struct peer_link *l, struct wire *in
 	l->stream->sent_us = m->now.mono_us;
 	if (f->probe == 0 || total < f->probe)
 		return;
-	f->round_trip_us = min_u64(f->round_trip_us, elapsed_us(m, f->probe_us));
+	f->round_trip_us = num_min(f->round_trip_us, elapsed_us(m, f->probe_us));
 	f->probe = 0;
 }
 
@@ -97,7 +97,7 @@ static uint64_t credit_for(const struct link_inbox *inbox)
 	const uint64_t limit = inbox->limit_bytes + inbox->exempt_bytes;
 	if (inbox->held_bytes >= limit)
 		return 0;
-	return max_u64(limit - inbox->held_bytes, CREDIT_MIN);
+	return num_max(limit - inbox->held_bytes, CREDIT_MIN);
 }
 
 void flow_confirm(const struct mesh *m, struct peer_link *l)
@@ -112,7 +112,7 @@ void flow_confirm(const struct mesh *m, struct peer_link *l)
 		return;
 	f->reported = total;
 	f->withholds_credit = credit == 0;
-	f->granted = max_u64(f->granted, total + credit);
+	f->granted = num_max(f->granted, total + credit);
 	size_t begin = peer_begin(&out->buf, PEER_RECEIVED);
 	wire_put_varint(&out->buf, total);
 	wire_put_u8(&out->buf, merges_slowly(m, l));
@@ -133,8 +133,8 @@ bool flow_admits_input(const struct peer_link *l)
 /* Returns the room after that offset of the output, in a window that is `extra` bytes wider. */
 static uint64_t room_after(const struct link_flow *f, uint64_t offset, uint64_t extra)
 {
-	uint64_t end = min_u64(f->confirmed + WINDOW_MIN + f->delivered, f->credit) + extra;
-	return min_u64(end - min_u64(end, offset), WINDOW_BYTES);
+	uint64_t end = num_min(f->confirmed + WINDOW_MIN + f->delivered, f->credit) + extra;
+	return num_min(end - num_min(end, offset), WINDOW_BYTES);
 }
 
 uint64_t flow_stream_room(const struct peer_link *l)

@@ -26,7 +26,7 @@ void lanes_close(struct peer_link *l)
 static void consume(struct link_lanes *lanes, uint64_t bytes)
 {
 	fifo_consume(&lanes->queue, bytes);
-	lanes->barrier_bytes -= min_u64(lanes->barrier_bytes, bytes);
+	lanes->barrier_bytes -= num_min(lanes->barrier_bytes, bytes);
 }
 
 /* Sends the first message, or prepares its fragments if it is too large. */
@@ -46,7 +46,7 @@ static void begin_message(struct link_lanes *lanes, uint64_t room, struct buf *o
 
 static void put_fragment(struct link_lanes *lanes, uint64_t room, struct buf *out)
 {
-	const uint64_t len = min_u64(lanes->unsent_bytes, room);
+	const uint64_t len = num_min(lanes->unsent_bytes, room);
 	lanes->unsent_bytes -= len;
 	size_t begin = peer_begin(out, PEER_FRAGMENT);
 	wire_put_u8(out, lanes->unsent_bytes == 0);

@@ -17,7 +17,7 @@ static bool is_news(struct mesh *m, const char *text)
 	uint64_t hash = 0;
 	for (; *text != '\0'; text++)
 		hash = hash * 131 + (uint8_t)*text;
-	for (uint64_t i = 0; i < min_u64(m->warnings, RECENT_WARNINGS); i++) {
+	for (uint64_t i = 0; i < num_min(m->warnings, RECENT_WARNINGS); i++) {
 		if (m->warning[i] == hash)
 			return false;
 	}

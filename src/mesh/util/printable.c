@@ -3,7 +3,7 @@
 
 void printable_copy(char *to, size_t size, struct slice text)
 {
-	size_t len = min_u64(text.len, size - 1);
+	size_t len = num_min(text.len, size - 1);
 	for (size_t i = 0; i < len; i++)
 		to[i] = (char)(text.ptr[i] >= ' ' && text.ptr[i] <= '~' ? text.ptr[i] : '?');
 	to[len] = '\0';

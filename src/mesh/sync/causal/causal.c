@@ -176,7 +176,7 @@ static void start(struct mesh *m)
 	for (unsigned i = 0; i < m->links; i++)
 		m->link[i]->cuts->answering = m->link[i]->cuts->asked;
 	own->due_us = m->now.mono_us + (uint64_t)m->links * US_PER_LINK +
-		      min_u64(ROUND_MIN_US + round->items * US_PER_ITEM, ROUND_MAX_US);
+		      num_min(ROUND_MIN_US + round->items * US_PER_ITEM, ROUND_MAX_US);
 }
 
 static uint64_t next_round_us(const struct mesh *m)
@@ -191,7 +191,7 @@ static uint64_t next_round_us(const struct mesh *m)
 /* A shard that takes no more items must not wait for the pause to end. */
 static bool is_due(struct mesh *m)
 {
-	uint64_t due_us = max_u64(next_round_us(m), m->now.mono_us);
+	uint64_t due_us = num_max(next_round_us(m), m->now.mono_us);
 	for (unsigned i = 0; i < m->self.shards && pending_is_ready(m); i++) {
 		if (m->channel[i].deferred_bytes >= WINDOW_BYTES)
 			return true;

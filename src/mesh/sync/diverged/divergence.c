@@ -184,7 +184,7 @@ static void put_diverged(const struct mesh *m, struct buf *entries, uint64_t *te
 		wire_put_vector(&history, reported(l, p));
 		unsent_entry_put(entries, &(struct unsent_entry){ p, digest_for(m, l, p),
 								  slice_of_buf(&history) });
-		*term = max_u64(*term, vector_term(reported(l, p)));
+		*term = num_max(*term, vector_term(reported(l, p)));
 	}
 	buf_free(&history);
 }
@@ -195,7 +195,7 @@ static void put_blindly_merged(const struct mesh *m, struct buf *entries, uint64
 		if (!unawaited_must_save(m, p))
 			continue;
 		unsent_entry_put(entries, &(struct unsent_entry){ .partition = p });
-		*term = max_u64(*term, vector_term(stored_get(&m->partition[p].fed)));
+		*term = num_max(*term, vector_term(stored_get(&m->partition[p].fed)));
 	}
 }
 

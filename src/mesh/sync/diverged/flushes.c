@@ -46,7 +46,7 @@ void flushes_tick(struct mesh *m)
 	for (int of_search = 0; of_search <= 1; of_search++) {
 		const struct known_definition *flush =
 			definitions_lookup(m, DEFINITION_LIBRARY, flush_name(of_search));
-		newest = max_u64(newest, flush != NULL ? flush->state.version : 0);
+		newest = num_max(newest, flush != NULL ? flush->state.version : 0);
 	}
 	EACH_DEFINITION (e, &m->definitions[DEFINITION_LIBRARY]) {
 		if (e->state.version < newest)
@@ -85,7 +85,7 @@ static uint64_t in_contact_since_ms(const struct mesh *m)
 	uint64_t since_ms = mesh_term_ms(m);
 	for (unsigned i = 0; i < m->links; i++) {
 		const uint64_t age_ms = elapsed_us(m, m->link[i]->stream->identified_us) / 1000;
-		since_ms = max_u64(since_ms, m->now.wall_ms - age_ms);
+		since_ms = num_max(since_ms, m->now.wall_ms - age_ms);
 	}
 	return since_ms;
 }

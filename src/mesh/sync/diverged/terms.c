@@ -22,7 +22,7 @@ uint64_t mesh_term_ms(const struct mesh *m)
 {
 	uint64_t latest_ms = 0;
 	for (unsigned p = 0; p < BH_PARTITIONS && terms_apply(m); p++)
-		latest_ms = max_u64(latest_ms, m->members.table.primary[p].since_ms);
+		latest_ms = num_max(latest_ms, m->members.table.primary[p].since_ms);
 	return latest_ms;
 }
 
@@ -146,7 +146,7 @@ static uint64_t least_term(const struct mesh *m, unsigned p, uint64_t of_record)
 		const uint64_t theirs = vector_term(v);
 		if (theirs > marked ||
 		    (theirs == marked && term_is_plain(marked) && !vector_includes(fed, v)))
-			term = max_u64(term, max_u64(of_record, theirs + 1));
+			term = num_max(term, num_max(of_record, theirs + 1));
 	}
 	return term;
 }
@@ -164,7 +164,7 @@ static uint64_t find_term(const struct mesh *m, struct form_policy *policy, unsi
 								   : term_is_plain(marked);
 	uint64_t term = least_term(m, p, of_record);
 	if (is_plain != term_is_plain(marked))
-		term = max_u64(term, max_u64(of_record, marked + 1));
+		term = num_max(term, num_max(of_record, marked + 1));
 	if (term <= marked || term >= TERM_MAX || applied->count >= VECTOR_SPANS_MAX - 1 ||
 	    !m->partition[p].channel->has_reported)
 		return 0;

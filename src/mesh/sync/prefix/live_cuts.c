@@ -156,7 +156,7 @@ bool live_cuts_advance(struct live_cuts *cuts, struct worker_channel *channels, 
 			pass_sections(s, cut->end[i], cut->point,
 				      load_acquire(&channels[i].page->replica.begin));
 		has_moved |= position > cuts->latest[i];
-		cuts->latest[i] = max_u64(cuts->latest[i], position);
+		cuts->latest[i] = num_max(cuts->latest[i], position);
 		BH_ASSERT(cuts->latest[i] <= s->read);
 	}
 	if (has_moved)

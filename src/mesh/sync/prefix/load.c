@@ -359,7 +359,7 @@ static void end_pass(struct mesh *m, struct loading *load)
 	events_log(m, true, "loading " REDO_FILE_NAME " is paused and will be retried: %s",
 		   refusal_text(refusal));
 	load->stage = LOAD_PAUSED;
-	load->due_us = m->now.mono_us + (RETRY_US << min_u64(load->vain_passes, VAIN_PASSES_MAX));
+	load->due_us = m->now.mono_us + (RETRY_US << num_min(load->vain_passes, VAIN_PASSES_MAX));
 }
 
 /* A strong primary holds its replies for as long as a majority acknowledges pieces, of any copy. */

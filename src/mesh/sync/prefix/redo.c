@@ -161,7 +161,7 @@ int redo_step(struct mesh *m)
 	while (f->state == FILE_IDLE && f->error == 0 &&
 	       fifo_len(&r->unwritten) >= (r->is_open ? RECORD_BYTES : 1)) {
 		const struct slice record = { fifo_bytes(&r->unwritten).ptr,
-					      min_u64(fifo_len(&r->unwritten), RECORD_BYTES) };
+					      num_min(fifo_len(&r->unwritten), RECORD_BYTES) };
 		records_append(f, record);
 		fifo_consume(&r->unwritten, record.len);
 	}

@@ -14,7 +14,7 @@ void sizes_send(const struct mesh *m, struct peer_link *l)
 		return;
 	for (unsigned i = 0; i < m->self.shards; i++)
 		bytes += load_acquire(&m->channel[i].page->usage.data_bytes);
-	if (max_u64(bytes, l->sizes.sent) - min_u64(bytes, l->sizes.sent) <= bytes / STEPS)
+	if (num_max(bytes, l->sizes.sent) - num_min(bytes, l->sizes.sent) <= bytes / STEPS)
 		return;
 	l->sizes.sent = bytes;
 	link_put_number(l, PEER_DATA_SIZE, l->sizes.sent);
