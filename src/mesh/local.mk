@@ -71,7 +71,6 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/sync/causal/gate.c \
 	src/mesh/sync/causal/library_set.c \
 	src/mesh/sync/causal/log.c \
-	src/mesh/sync/causal/overflow.c \
 	src/mesh/sync/causal/pending.c \
 	src/mesh/sync/causal/replace.c \
 	src/mesh/sync/causal/causal.c \
@@ -81,7 +80,6 @@ src_mesh_libmesh_a_SOURCES = \
 	src/mesh/sync/definitions.c \
 	src/mesh/sync/diverged/divergence.c \
 	src/mesh/sync/diverged/flushes.c \
-	src/mesh/sync/diverged/save.c \
 	src/mesh/sync/diverged/terms.c \
 	src/mesh/sync/held.c \
 	src/mesh/sync/inbox.c \

@@ -62,7 +62,7 @@ void shard_view_detach(struct mesh *m, struct worker_channel *channel)
 	channel->protocol = 0;
 	channel->members_digest = 0;
 	channel->is_marking = false;
-	divergence_close_channel(&m->divergence);
+	divergence_end_save(&m->divergence);
 	buf_free(&channel->dump.state);
 	channel->dump.stage = DUMP_NONE;
 	fifo_free(&channel->copy_requests);

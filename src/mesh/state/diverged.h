@@ -14,7 +14,7 @@
 #include "bulkhead/ipc/limits.h"
 #include "util/containers.h"
 
-/* One request of mesh/unsent.h at a time (save.c). */
+/* One request of mesh/unsent.h at a time. */
 struct unsent_save {
 	enum { SAVE_IDLE, SAVE_SYNCING, SAVE_LINKING } stage;
 	uint64_t number;

@@ -8,10 +8,10 @@
 #include "sync/causal/gate.h"
 #include "sync/causal/library_set.h"
 #include "sync/causal/log.h"
-#include "sync/causal/overflow.h"
 #include "sync/causal/pending.h"
 #include "sync/causal/replace.h"
 #include "sync/held.h"
+#include "sync/prefix/intake.h"
 #include "sync/prefix/redo.h"
 #include "sync/report.h"
 #include "sync/rounds.h"
@@ -219,6 +219,28 @@ static void plan_catching_up(struct mesh *m)
 	}
 }
 
+static bool has_exactly_a_cut(const struct mesh *m)
+{
+	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
+		if (!stored_includes(&m->held.safe.of[p], &m->partition[p].fed))
+			return false;
+	}
+	return m->consensus->log.reached != 0 && replace_is_fed(m);
+}
+
+/* Strong mode: decides when a replica's writes go to the redo file, and where that segment ends. */
+static void review_overflow(struct mesh *m)
+{
+	const struct cut_log *log = &m->consensus->log;
+	if (m->causal->pending.needs_reset)
+		return;
+	if (pending_overflows(m))
+		(void)intake_prepare_copy(m);
+	if (m->redo.is_open && has_exactly_a_cut(m))
+		(void)redo_seal(m, (struct cut_id){ log->term, log->reached },
+				slice_of_buf(&m->causal->libraries.reached));
+}
+
 void causal_step(struct mesh *m)
 {
 	struct causal *c = m->causal;
@@ -230,7 +252,7 @@ void causal_step(struct mesh *m)
 	(void)rounds_settle(m);
 	if (m->round.stage == ROUND_IDLE) {
 		if (m->consensus != NULL)
-			overflow_step(m);
+			review_overflow(m);
 		gate_step(m);
 		if (m->consensus != NULL && !m->consensus->log.replacement.is_planned)
 			plan_catching_up(m);

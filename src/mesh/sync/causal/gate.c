@@ -194,8 +194,7 @@ static bool must_flush(const struct mesh *m)
 	const struct causal *c = m->causal;
 	if (m->held.bytes == 0 || c->pending.needs_reset || m->consensus != NULL)
 		return false;
-	if (m->held.bytes > c->pending.limit &&
-	    (c->pending.is_full || !pending_is_ready(m) || m->held.bytes > ROUND_BYTES_MAX))
+	if (pending_overflows(m))
 		return true;
 	if (c->gate.state == MESH_GATE_OPEN)
 		return false;

@@ -102,6 +102,13 @@ bool pending_is_ready(const struct mesh *m)
 	       !redo_is_in_use(m) && partset_is_empty(&c->pending.states.used);
 }
 
+bool pending_overflows(const struct mesh *m)
+{
+	const struct pending *pending = &m->causal->pending;
+	return m->held.bytes > pending->limit &&
+	       (pending->is_full || !pending_is_ready(m) || m->held.bytes > ROUND_BYTES_MAX);
+}
+
 static void drop_items(struct mesh *m, uint64_t spared)
 {
 	struct pending *pending = &m->causal->pending;

@@ -12,6 +12,8 @@ bool causal_defers_messages(const struct mesh *m);
 const struct vector *causal_goal(const struct mesh *m, const struct peer_link *l, unsigned p);
 /* Returns true if a round would have something to merge. */
 bool pending_is_ready(const struct mesh *m);
+/* Returns true if more is held than may wait, and no round can change that. */
+bool pending_overflows(const struct mesh *m);
 /* Sends the items of all but the `spared` shards to the workers, outside any round, and adds
  * their writes to `writes`. */
 void pending_flush(struct mesh *m, uint64_t spared, struct vectors *writes);

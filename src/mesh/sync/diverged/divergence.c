@@ -4,7 +4,7 @@
  *
  *   1. It closes those partitions to readers, takes and acknowledges nothing in them, and does not
  *      lead.
- *   2. It has its WAL synced and linked into a directory (save.c).
+ *   2. It has its WAL synced and linked into a directory.
  *   3. Repair fetches the primary's copy of each partition, which replaces it (sync/copy.c).
  *   4. Its vectors have shrunk, so it reconnects, like any node that has lost writes.
  *
@@ -24,9 +24,9 @@
 #include "membership/reach.h"
 #include "membership/unawaited.h"
 #include "state/lookup.h"
-#include "sync/diverged/save.h"
 #include "sync/diverged/terms.h"
 #include "sync/repair.h"
+#include "transport/channel.h"
 #include "util/events.h"
 
 /* A delta without operations may be on its way to the primary, which still takes it. */
@@ -199,9 +199,41 @@ static void put_blindly_merged(const struct mesh *m, struct buf *entries, uint64
 	}
 }
 
+/* Each worker also begins a new WAL file. The driver can link only files that take no more frames,
+ * and has to copy the open one. */
+static void request_save(struct mesh *m, struct unsent_save *s, uint64_t term, struct slice entries)
+{
+	BH_ASSERT(s->stage == SAVE_IDLE && s->request.len == 0);
+	s->stage = SAVE_SYNCING;
+	s->number++;
+	wire_put_varint(&s->request, term_epoch(term));
+	buf_append(&s->request, entries.ptr, entries.len);
+	for (unsigned i = 0; i < m->self.shards; i++) {
+		BH_ASSERT(m->channel[i].is_ready);
+		s->lsn[i] = m->channel[i].vectors_lsn;
+		channel_put(&m->channel[i], WORKER_CLOSE_WAL, (struct slice){ 0 });
+	}
+}
+
+/* The driver sees a request only after every shard's WAL is durable up to its writes. */
+static void await_wals(const struct mesh *m, struct unsent_save *s)
+{
+	for (unsigned i = 0; i < m->self.shards; i++) {
+		if (channel_durable_lsn(&m->channel[i]) < s->lsn[i])
+			return;
+	}
+	s->stage = SAVE_LINKING;
+}
+
+void divergence_end_save(struct divergence *d)
+{
+	d->save.stage = SAVE_IDLE;
+	buf_free(&d->save.request);
+}
+
 static void begin_saving(struct mesh *m, struct divergence *d)
 {
-	struct buf entries = { 0 }, request = { 0 };
+	struct buf entries = { 0 };
 	uint64_t term = 0;
 	for (unsigned i = 0; i < m->self.shards; i++) {
 		if (!m->channel[i].is_ready)
@@ -218,10 +250,8 @@ static void begin_saving(struct mesh *m, struct divergence *d)
 	d->must_save_all = false;
 	if (entries.len == 0)
 		return;
-	wire_put_varint(&request, term_epoch(term));
-	buf_append(&request, entries.data, entries.len);
+	request_save(m, &d->save, term, slice_of_buf(&entries));
 	buf_free(&entries);
-	save_request(&d->save, &request, m->channel, m->self.shards);
 }
 
 uint64_t mesh_unsent_request(const struct mesh *m, struct slice *ret)
@@ -245,13 +275,8 @@ void mesh_unsent_saved(struct mesh *m, uint64_t number)
 			unawaited_note_saved(m, e.partition);
 	}
 	BH_ASSERT(!in.is_bad);
-	save_end(&d->save);
+	divergence_end_save(d);
 	m->is_repair_due = true;
-}
-
-void divergence_close_channel(struct divergence *d)
-{
-	save_end(&d->save);
 }
 
 /* ---- the replacement ---- */
@@ -283,7 +308,7 @@ bool divergence_tick(struct mesh *m)
 	struct divergence *d = &m->divergence;
 	review(m, d);
 	if (d->save.stage == SAVE_SYNCING)
-		save_await_wal(&d->save, m->channel, m->self.shards);
+		await_wals(m, &d->save);
 	else if (d->save.stage == SAVE_IDLE)
 		begin_saving(m, d);
 	const struct partset led = partset_common(d->partitions, &m->primary.active);

@@ -15,8 +15,9 @@ bool divergence_is_source(const struct mesh *m, const struct peer_link *l, unsig
 bool divergence_awaits_copy(const struct mesh *m);
 /* For each vector that a worker reports, before it is noted. */
 void divergence_note_vector(struct mesh *m, unsigned p, const struct vector *v);
-/* A new worker may have lost writes that a request names. */
-void divergence_close_channel(struct divergence *d);
+/* Ends the request to save, so a later answer of the driver counts for nothing. Call it for a new
+ * worker, which may have lost writes that the request names. */
+void divergence_end_save(struct divergence *d);
 /* With each tick, after the election. Returns true once, after the last partition was replaced. The
  * node must then reconnect. */
 bool divergence_tick(struct mesh *m);
