@@ -3,8 +3,11 @@
  */
 #include "library_set.h"
 
+#include <stdlib.h>
+
+#include "bulkhead/base/scratch.h"
+#include "bulkhead/crdt/definition.h"
 #include "bulkhead/store/scripts.h"
-#include "library_table.h"
 #include "merge/transact.h"
 #include "replica-local.h"
 
@@ -39,6 +42,50 @@ static bool read_item(struct wire *in, struct item *ret)
 	return !in->is_bad && (name_len | code_len | functions) <= UINT32_MAX &&
 	       library_is_valid(ret->name_len, ret->code_len, ret->functions, ret->data.ptr,
 				ret->data.len);
+}
+
+/* A shard's libraries sorted by name. Index definitions can make their list thousands long, so
+ * searching it for every name would stall the worker. */
+struct library_table {
+	struct library_row *rows;
+	size_t count;
+};
+
+struct library_row {
+	struct slice name;
+	const struct library *library; /* NULL once it has been taken */
+};
+
+static int compare_rows(const void *a, const void *b)
+{
+	const struct library_row *x = a, *y = b;
+	return definition_name_compare(x->name, y->name);
+}
+
+/* The result is in scratch memory, and valid until the next call. */
+static struct library_table library_table_of(const struct shard *sh)
+{
+	static struct scratch_buf memory;
+	struct buf *rows = scratch_buffer(&memory);
+	for (const struct library *lib = scripts_of(sh)->libraries; lib != NULL; lib = lib->next) {
+		const struct library_row row = { { library_name(lib), lib->name_len }, lib };
+		buf_append(rows, &row, sizeof(row));
+	}
+	const struct library_table t = { (void *)rows->data, rows->len / sizeof(*t.rows) };
+	qsort(t.rows, t.count, sizeof(*t.rows), compare_rows);
+	return t;
+}
+
+/* Returns the library with this name, or NULL if there is none or it has been taken before. */
+static const struct library *library_table_take(const struct library_table *t, struct slice name)
+{
+	const struct library_row key = { .name = name };
+	struct library_row *row = bsearch(&key, t->rows, t->count, sizeof(key), compare_rows);
+	if (row == NULL)
+		return NULL;
+	const struct library *lib = row->library;
+	row->library = NULL;
+	return lib;
 }
 
 /* Returns true if the shard has exactly this library. */

@@ -13,7 +13,6 @@ src_crdt_libcrdt_a_SOURCES = \
 	src/crdt/convert.c \
 	src/crdt/copy/rebase.c \
 	src/crdt/copy/receiver.c \
-	src/crdt/copy/replacement.c \
 	src/crdt/copy/source.c \
 	src/crdt/cut.c \
 	src/crdt/diff/answer.c \
@@ -26,7 +25,6 @@ src_crdt_libcrdt_a_SOURCES = \
 	src/crdt/in_place.c \
 	src/crdt/libraries.c \
 	src/crdt/library_set.c \
-	src/crdt/library_table.c \
 	src/crdt/maintain.c \
 	src/crdt/merge/accesses.c \
 	src/crdt/merge/ahead.c \

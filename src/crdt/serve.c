@@ -12,7 +12,6 @@
 #include "bulkhead/store/post_client.h"
 #include "audit/audit.h"
 #include "copy/receiver.h"
-#include "copy/replacement.h"
 #include "copy/source.h"
 #include "cut.h"
 #include "diff/answer.h"
@@ -160,7 +159,7 @@ static void serve_load_drop(struct replica *r, struct wire *in, struct buf *out)
 	if (wire_vector(in, &goal) && wire_vector(in, &replaced) &&
 	    wire_require(in, replica_owns(r, partition)))
 		serve_put_refusal(r, WORKER_LOAD_DROP, partition,
-				  replacement_drop(r, partition, &goal, &replaced), out);
+				  receiver_drop(r, partition, &goal, &replaced), out);
 }
 
 static void serve_load_piece(struct replica *r, struct wire *in, enum refusal pressure,

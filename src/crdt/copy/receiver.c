@@ -12,12 +12,13 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/base/scratch.h"
 #include "bulkhead/base/spill.h"
+#include "bulkhead/crdt/backlog.h"
 #include "bulkhead/crdt/copy.h"
 #include "bulkhead/log/buffer.h"
 #include "bulkhead/log/checkpoint.h"
 #include "bulkhead/store/memory.h"
 #include "copy/rebase.h"
-#include "copy/replacement.h"
+#include "copy/source.h"
 #include "diff/apply.h"
 #include "diff/compare.h"
 #include "merge/drop.h"
@@ -268,6 +269,16 @@ static enum refusal adopt(struct replica *r, void *arg)
 	return REFUSAL_NONE;
 }
 
+/* Before the transaction that drops the partition's writes, since those must never be sent. The
+ * vectors cannot tell if there are any: a merged span covers them too. */
+static void stop_sending(struct replica *r, unsigned partition)
+{
+	source_cancel(r, partition);
+	if (replicated_vector(r->sh, partition)->count > 0)
+		backlog_reset(r->sh, r->config.backlog_bytes);
+}
+
+/* A merge could not undo the writes of an earlier term that the primary lacks. */
 static enum refusal replace_by_copy(struct replica *r, void *arg)
 {
 	const struct receiver *c = arg;
@@ -276,8 +287,8 @@ static enum refusal replace_by_copy(struct replica *r, void *arg)
 }
 
 /* In causal mode, the new writes may depend on others that have not arrived. */
-static enum refusal replace(struct replica *r, struct receiver *c, struct slice state,
-			    const struct vector *theirs, uint64_t id)
+static enum refusal replace(struct replica *r, struct receiver *c, const struct vector *theirs,
+			    uint64_t id)
 {
 	const unsigned partition = c->partition;
 	enum refusal refusal = REFUSAL_GAP;
@@ -285,7 +296,7 @@ static enum refusal replace(struct replica *r, struct receiver *c, struct slice 
 	    drop_is_permitted(r, partition, &c->theirs)) {
 		drop_require_verification(r);
 		if (!r->sh->tx.is_open)
-			replacement_prepare(r, state);
+			stop_sending(r, partition);
 		refusal = replica_transact(r, replace_by_copy, c);
 		drop_revoke(r, partition);
 	}
@@ -327,7 +338,7 @@ enum refusal receiver_merge_state(struct replica *r, struct slice state)
 		return replica_merge_state(r, state);
 	struct receiver *c = r->receivers[partition];
 	if (c != NULL && c->replaces)
-		return replace(r, c, state, &theirs, wire_u64(&in));
+		return replace(r, c, &theirs, wire_u64(&in));
 	/* The writes have arrived by another way, so the copy adds nothing. */
 	if (vector_includes(replicated_vector(r->sh, partition), &theirs)) {
 		receiver_cancel(r, partition);
@@ -351,6 +362,30 @@ enum refusal receiver_merge_state(struct replica *r, struct slice state)
 }
 
 /* ---- requests ---- */
+
+static enum refusal vacate(struct replica *r, void *arg)
+{
+	static const struct vector none;
+	drop_partition(r, *(const unsigned *)arg, &none);
+	return REFUSAL_NONE;
+}
+
+enum refusal receiver_drop(struct replica *r, unsigned partition, const struct vector *goal,
+			   const struct vector *replaced)
+{
+	const struct vector *ours = replicated_vector(r->sh, partition);
+	const bool is_behind = !vector_includes(ours, goal),
+		   is_ahead = !vector_includes(goal, ours);
+	if (ours->count == 0 || !(is_behind || (is_ahead && r->config.is_strong)))
+		return REFUSAL_NONE;
+	if (is_ahead && !r->config.is_strong && !vector_includes(replaced, ours))
+		return REFUSAL_DIVERGED;
+	if (is_ahead || r->config.is_strong)
+		stop_sending(r, partition);
+	else
+		source_cancel(r, partition);
+	return replica_transact(r, vacate, &partition);
+}
 
 enum refusal receiver_load(struct replica *r, const struct piece *piece, enum refusal pressure)
 {

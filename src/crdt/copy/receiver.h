@@ -19,6 +19,9 @@ enum refusal receiver_foresee(const struct replica *r, struct slice state, enum 
 
 /* Returns true if a copy of the partition is staged, whole or in part. */
 bool receiver_has_copy(const struct replica *r, unsigned partition, bool *ret_is_plain);
+/* For WORKER_LOAD_DROP. */
+enum refusal receiver_drop(struct replica *r, unsigned partition, const struct vector *goal,
+			   const struct vector *replaced);
 /* For WORKER_LOAD_PIECE. After a refusal the copy has to begin again. */
 enum refusal receiver_load(struct replica *r, const struct piece *piece, enum refusal pressure);
 

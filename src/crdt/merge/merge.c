@@ -434,34 +434,24 @@ bool merge_add_vector(struct replica *r, unsigned partition, const struct vector
 	return true;
 }
 
-static enum refusal merge_databases(struct replica *r, unsigned partition, struct vector *theirs,
-				    struct slice databases)
+static enum refusal apply_state(struct replica *r, void *arg)
 {
-	struct wire in = wire_of(databases);
-	struct merge m;
-	merge_init(&m, r, partition, theirs);
-	if (vector_is_plain(theirs))
+	struct merge *m = arg;
+	struct wire in = m->in;
+	if (vector_is_plain(m->theirs))
 		return REFUSAL_MALFORMED;
-	if (vector_is_plain(&m.ours))
+	if (vector_is_plain(&m->ours))
 		return REFUSAL_GAP;
-	if (!merge_add_vector(r, partition, theirs))
+	if (!merge_add_vector(r, m->partition, m->theirs))
 		return REFUSAL_EPOCHS;
 	r->sh->tx.fixed_stamp = tx_stamp(r->sh);
 	for (unsigned db = 0; db < BH_MEMBER_DBS; db++) {
 		struct slice keys = wire_section(&in);
-		if (in.is_bad || !merge_db(&m, db, wire_of(keys)))
+		if (in.is_bad || !merge_db(m, db, wire_of(keys)))
 			return REFUSAL_MALFORMED;
 	}
+	r->sh->page->replica.states_merged++;
 	return REFUSAL_NONE;
-}
-
-static enum refusal apply_state(struct replica *r, void *arg)
-{
-	const struct merge *m = arg;
-	const enum refusal refusal =
-		merge_databases(r, m->partition, m->theirs, (struct slice){ m->in.at, m->in.left });
-	r->sh->page->replica.states_merged += refusal == REFUSAL_NONE;
-	return refusal;
 }
 
 enum refusal replica_merge_state(struct replica *r, struct slice state)
