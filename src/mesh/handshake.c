@@ -29,11 +29,6 @@ enum {
 	RIVAL_PROOF_US = 500 * 1000,
 };
 
-static struct slice cluster_name(const struct mesh *m)
-{
-	return (struct slice){ (const uint8_t *)m->cluster_name, strlen(m->cluster_name) };
-}
-
 static unsigned consistency_bits(const struct mesh *m)
 {
 	return (m->causal != NULL ? PEER_HELLO_CAUSAL : 0) |
@@ -46,7 +41,7 @@ static void send_hello(const struct mesh *m, struct mesh_stream *s)
 	size_t begin = peer_begin(out, PEER_HELLO);
 	wire_put_u64(out, PEER_MAGIC);
 	wire_put_varint(out, m->members.table.protocol);
-	wire_put_bytes(out, cluster_name(m));
+	wire_put_bytes(out, slice_of_string(m->cluster_name));
 	wire_put_varint(out, m->self.node_id);
 	wire_put_u64(out, m->self.instance);
 	wire_put_varint(out, m->self.recoveries);
@@ -93,7 +88,7 @@ static bool check_cluster(struct mesh *m, struct mesh_stream *s, struct wire *in
 	}
 	s->protocol = (unsigned)version;
 	struct slice name = wire_bytes(in);
-	if (!in->is_bad && !slice_equals(name, cluster_name(m))) {
+	if (!in->is_bad && !slice_equals(name, slice_of_string(m->cluster_name))) {
 		char text[MESH_NAME_SIZE];
 		printable_copy(text, sizeof(text), name);
 		connection_end(m, s, PEER_BYE_REFUSED,

@@ -184,7 +184,7 @@ void offsets_send(const struct mesh *m, struct peer_link *l)
 	wire_put_varint(out, num_min(offset_for(m, l), OFFSET_MAX));
 	if (!m->ownership.is_enabled) {
 		wire_put_varint(out, endpoint_port(e));
-		wire_put_bytes(out, (struct slice){ (const uint8_t *)e->host, strlen(e->host) });
+		wire_put_bytes(out, slice_of_string(e->host));
 	}
 	wire_end_section(out, begin);
 	const uint64_t hash = hash_xxh3(out->data + len, out->len - len);

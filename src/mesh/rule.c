@@ -75,7 +75,7 @@ static void offer(struct mesh *m, struct mesh_stream *s)
 		m->has_blind_offers |= !knows_relocations(m);
 		const size_t begin = peer_begin(&s->out.buf, PEER_RULE);
 		wire_put_u8(&s->out.buf, claim);
-		wire_put_bytes(&s->out.buf, (struct slice){ (const uint8_t *)text, strlen(text) });
+		wire_put_bytes(&s->out.buf, slice_of_string(text));
 		wire_put_vector(&s->out.buf, &relocations);
 		wire_end_section(&s->out.buf, begin);
 	}

@@ -24,6 +24,11 @@ static inline struct slice slice_of_buf(const struct buf *b)
 	return (struct slice){ (const uint8_t *)(b->data != NULL ? b->data : ""), b->len };
 }
 
+static inline struct slice slice_of_string(const char *text)
+{
+	return (struct slice){ (const uint8_t *)text, strlen(text) };
+}
+
 static inline bool slice_equals(struct slice a, struct slice b)
 {
 	return a.len == b.len && (a.len == 0 || memcmp(a.ptr, b.ptr, a.len) == 0);

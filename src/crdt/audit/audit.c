@@ -43,9 +43,8 @@ static void list_name(void *item, void *arg)
 {
 	struct listing *l = arg;
 	struct audit *a = l->a;
-	uint32_t len;
-	const uint8_t *ptr = entry_key(item, &len);
-	const struct key k = key_in_partition(a->partition, (struct slice){ ptr, len });
+	const struct slice name = slice_of_entry_key(item);
+	const struct key k = key_in_partition(a->partition, name);
 	l->seen++;
 	if (dict_position(k.hash) < a->cursor ||
 	    (a->is_listing &&
@@ -55,7 +54,7 @@ static void list_name(void *item, void *arg)
 		if (keyspace_find(l->sh, db_of_table(t), &k) != NULL)
 			return;
 	}
-	wire_put_bytes(&a->names, (struct slice){ ptr, len });
+	wire_put_bytes(&a->names, name);
 }
 
 /* Returns the work done. */

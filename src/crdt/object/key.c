@@ -151,9 +151,7 @@ struct listing {
 static void list_entry(void *item, void *arg)
 {
 	const struct listing *l = arg;
-	uint32_t len;
-	const uint8_t *ptr = entry_key(item, &len);
-	const struct slice name = { ptr, len };
+	const struct slice name = slice_of_entry_key(item);
 	if (l->is_hidden) {
 		const struct key k = key_in_partition(l->partition, name);
 		if (keyspace_find(l->sh, l->db, &k) ||
@@ -200,10 +198,8 @@ static void skip_entry(void *item, void *arg)
 static void scan_entry(void *item, void *arg)
 {
 	const struct scanning *s = arg;
-	uint32_t len;
-	const uint8_t *ptr = entry_key(item, &len);
-	const struct slice name = { ptr, len };
-	uint64_t position = dict_position(hash_bytes(ptr, len));
+	const struct slice name = slice_of_entry_key(item);
+	uint64_t position = dict_position(hash_bytes(name.ptr, name.len));
 	if (position < s->from || position >= s->to)
 		return;
 	const struct slice listed = { (const uint8_t *)s->out->data, s->out->len };

@@ -4,6 +4,13 @@
 
 #include "object/object.h"
 
+static inline struct slice slice_of_entry_key(const struct entry *e)
+{
+	uint32_t len;
+	const uint8_t *ptr = entry_key(e, &len);
+	return (struct slice){ ptr, len };
+}
+
 struct key key_in_partition(unsigned partition, struct slice name);
 /* Decodes a peer's key, which must belong to the partition. */
 bool key_decode(struct wire *in, unsigned partition, struct key *ret);

@@ -2,6 +2,7 @@
 
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/value.h"
+#include "object/key.h"
 #include "object/object.h"
 
 /* One message can flush every partition, so the limit for a removal is the lower one. */
@@ -33,10 +34,8 @@ static uint64_t weigh_value(struct scale *s, const struct entry *e)
 static void weigh_entry(void *item, void *arg)
 {
 	struct scale *s = arg;
-	uint32_t len;
-	(void)entry_key(item, &len);
 	s->keys++;
-	s->bytes += KEY_BYTES + len + weigh_value(s, item);
+	s->bytes += KEY_BYTES + slice_of_entry_key(item).len + weigh_value(s, item);
 }
 
 static void weigh_table(struct scale *s, unsigned db, unsigned partition)

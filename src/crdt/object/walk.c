@@ -1,12 +1,11 @@
 #include "object/walk.h"
 
 #include "bulkhead/store/arena.h"
+#include "object/key.h"
 
 static void list_entry(void *item, void *arg)
 {
-	uint32_t len;
-	const uint8_t *ptr = entry_key(item, &len);
-	wire_put_bytes(arg, (struct slice){ ptr, len });
+	wire_put_bytes(arg, slice_of_entry_key(item));
 }
 
 /* Without it, the partition has none for the later databases either. */

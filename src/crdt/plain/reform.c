@@ -40,11 +40,8 @@ static void select_if_may_differ(void *item, void *arg)
 {
 	const struct selection *s = arg;
 	const struct object_type *type = s->r->types[entry_type(item)];
-	uint32_t len;
-	if (type->may_differ == NULL || !type->may_differ(item))
-		return;
-	const uint8_t *name = entry_key(item, &len);
-	wire_put_bytes(s->names, (struct slice){ name, len });
+	if (type->may_differ != NULL && type->may_differ(item))
+		wire_put_bytes(s->names, slice_of_entry_key(item));
 }
 
 static void restate_values(struct replica *r, unsigned db, unsigned partition)

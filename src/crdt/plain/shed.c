@@ -36,11 +36,9 @@ struct listing {
 static void list_name(void *item, void *arg)
 {
 	struct listing *l = arg;
-	uint32_t len;
-	const uint8_t *name = entry_key(item, &len);
 	l->work++;
 	if (l->is_hidden || value_has_metadata(item))
-		wire_put_bytes(l->names, (struct slice){ name, len });
+		wire_put_bytes(l->names, slice_of_entry_key(item));
 }
 
 /* Returns the work that it took. */

@@ -147,8 +147,7 @@ static void end_round(struct mesh *m, bool is_complete)
 	wire_put_u8(&fields, is_complete);
 	wire_put_varint(&fields, round->divergent);
 	wire_put_varint(&fields, round->unrepaired);
-	wire_put_bytes(&fields,
-		       (struct slice){ (const uint8_t *)round->report, strlen(round->report) });
+	wire_put_bytes(&fields, slice_of_string(round->report));
 	ask(m, AUDIT_END, &fields);
 	free_round(round);
 	if (may_have_more)

@@ -116,7 +116,7 @@ static void announce_hostname(const struct mesh *m, struct peer_link *l)
 {
 	const char *name = m->ownership.endpoint.hostname;
 	size_t begin = peer_begin(link_out(l), PEER_HOSTNAME);
-	wire_put_bytes(link_out(l), (struct slice){ (const uint8_t *)name, strlen(name) });
+	wire_put_bytes(link_out(l), slice_of_string(name));
 	wire_end_section(link_out(l), begin);
 }
 
@@ -134,8 +134,7 @@ static void announce(const struct mesh *m, struct peer_link *l)
 	size_t begin = peer_begin(out, PEER_OWNERSHIP);
 	partset_put(out, &h->wants);
 	partset_put(out, &h->serves);
-	wire_put_bytes(out, (struct slice){ (const uint8_t *)h->endpoint.host,
-					    strlen(h->endpoint.host) });
+	wire_put_bytes(out, slice_of_string(h->endpoint.host));
 	wire_put_varint(out, h->endpoint.port);
 	wire_put_varint(out, h->endpoint.tls_port);
 	wire_put_varint(out, h->endpoint.peer_port);

@@ -30,8 +30,7 @@ void culprits_send(const struct mesh *m, struct peer_link *l)
 	for (const struct culprit *c = all->own; c < all->own + all->own_count; c++) {
 		wire_put_u64(out, c->fingerprint);
 		wire_put_u64(out, c->time_ms);
-		wire_put_bytes(out,
-			       (struct slice){ (const uint8_t *)c->command, strlen(c->command) });
+		wire_put_bytes(out, slice_of_string(c->command));
 	}
 	wire_end_section(out, begin);
 }

@@ -92,8 +92,7 @@ void connection_end(struct mesh *m, struct mesh_stream *s, enum peer_bye kind, c
 	if (s->phase != PHASE_DIALING) {
 		size_t begin = peer_begin(&s->out.buf, PEER_BYE);
 		wire_put_u8(&s->out.buf, kind);
-		wire_put_bytes(&s->out.buf,
-			       (struct slice){ (const uint8_t *)cause, strlen(cause) });
+		wire_put_bytes(&s->out.buf, slice_of_string(cause));
 		wire_end_section(&s->out.buf, begin);
 	}
 	s->is_finished = true;

@@ -11,7 +11,7 @@ void printable_copy(char *to, size_t size, struct slice text)
 
 void printable_copy_string(char *to, size_t size, const char *text)
 {
-	printable_copy(to, size, (struct slice){ (const uint8_t *)text, strlen(text) });
+	printable_copy(to, size, slice_of_string(text));
 }
 
 void printable_copy_host(char *to, size_t size, const char *address)
