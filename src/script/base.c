@@ -254,7 +254,7 @@ static int base_xpcall(lua_State *L)
 /* --- compiling -------------------------------------------------------------------------------- */
 
 /* Pushes what the function at index 1 returns, piece by piece, as one string. */
-static void read_pieces(lua_State *L)
+static int read_pieces(lua_State *L)
 {
 	struct outbuf text;
 	outbuf_init(&text, L);
@@ -274,6 +274,7 @@ static void read_pieces(lua_State *L)
 	}
 	lua_pop(L, 1);
 	outbuf_push(&text);
+	return 1;
 }
 
 static int finish_load(lua_State *L, const char *name, int environment)
@@ -294,12 +295,6 @@ static int finish_load(lua_State *L, const char *name, int environment)
 	return 1;
 }
 
-static int read_in_call(lua_State *L)
-{
-	read_pieces(L);
-	return 1;
-}
-
 /* load(function or text [, name [, mode [, environment]]]); the mode is always "t". */
 static int base_load(lua_State *L)
 {
@@ -314,7 +309,7 @@ static int base_load(lua_State *L)
 		return finish_load(L, name, environment);
 	}
 	/* An error of the reader is answered, not raised. */
-	lua_pushcfunction(L, read_in_call);
+	lua_pushcfunction(L, read_pieces);
 	lua_pushvalue(L, 1);
 	if (lua_pcall(L, 1, 1, 0) != LUA_OK) {
 		lua_pushnil(L);

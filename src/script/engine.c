@@ -465,12 +465,12 @@ void script_start(void)
 {
 	interrupt_start(hook);
 	command_set_handler(COMMAND_eval, script_run_eval);
-	command_set_handler(COMMAND_eval_ro, script_run_eval_ro);
+	command_set_handler(COMMAND_eval_ro, script_run_eval);
 	command_set_handler(COMMAND_evalsha, script_run_evalsha);
-	command_set_handler(COMMAND_evalsha_ro, script_run_evalsha_ro);
+	command_set_handler(COMMAND_evalsha_ro, script_run_evalsha);
 	command_set_handler(COMMAND_script_load, script_run_load);
 	command_set_handler(COMMAND_fcall, script_run_fcall);
-	command_set_handler(COMMAND_fcall_ro, script_run_fcall_ro);
+	command_set_handler(COMMAND_fcall_ro, script_run_fcall);
 	command_set_handler(COMMAND_shard_script_fetch, script_run_fetch);
 	command_set_handler(COMMAND_function_load, script_run_function_load);
 	command_set_handler(COMMAND_function_restore, script_run_function_restore);

@@ -151,15 +151,12 @@ void library_follow(const struct shard *sh);
 /* Handlers. */
 void script_run_eval(struct exec *x);
 void script_run_evalsha(struct exec *x);
-void script_run_eval_ro(struct exec *x);
-void script_run_evalsha_ro(struct exec *x);
 void script_run_load(struct exec *x);
 void script_run_fcall(struct exec *x);
 void script_run_fetch(struct exec *x);
 /* The script or function of x is not here. True: now it may be, for others still knew what this
  * shard had lost. With x->needs_all they have to take part first. */
 bool script_find_again(struct exec *x);
-void script_run_fcall_ro(struct exec *x);
 void script_run_function_load(struct exec *x);
 void script_run_function_restore(struct exec *x);
 

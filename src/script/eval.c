@@ -247,16 +247,6 @@ void script_run_evalsha(struct exec *x)
 		run(x, get_compiled(x, sha, t->bytes, t->len), keys);
 }
 
-void script_run_eval_ro(struct exec *x)
-{
-	script_run_eval(x);
-}
-
-void script_run_evalsha_ro(struct exec *x)
-{
-	script_run_evalsha(x);
-}
-
 /* ---- SCRIPT LOAD ---- */
 
 void script_run_load(struct exec *x)

@@ -67,8 +67,3 @@ void script_run_fcall(struct exec *x)
 	script_run.keys = keys;
 	engine_run(push_function);
 }
-
-void script_run_fcall_ro(struct exec *x)
-{
-	script_run_fcall(x);
-}

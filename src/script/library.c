@@ -65,21 +65,6 @@ static void push_key(lua_State *L, const struct library *lib)
 
 /* ---- the globals of libraries ---- */
 
-/* The table at the top: what it does not have is an error. */
-static void refuse_unknown_in(lua_State *L)
-{
-	lua_createtable(L, 0, 1);
-	lua_pushcfunction(L, script_refuse_unknown_global);
-	lua_setfield(L, -2, "__index");
-	lua_setmetatable(L, -2);
-}
-
-/* Replaces the table at the top by an empty one through which it is seen and not changed. */
-static void protect(lua_State *L)
-{
-	script_sandbox_protect_table(L);
-}
-
 /* In a new state. */
 static void open(lua_State *L)
 {
@@ -89,19 +74,15 @@ static void open(lua_State *L)
 	lua_newtable(L);
 	lua_newtable(L);
 	api_open_for_loading(L);
-	refuse_unknown_in(L);
-	protect(L);
+	script_sandbox_refuse_unknown(L, -1);
+	script_sandbox_protect_table(L);
 	lua_pushvalue(L, -1);
 	lua_setfield(L, -3, "server");
 	lua_setfield(L, -2, "redis");
-	refuse_unknown_in(L);
+	script_sandbox_refuse_unknown(L, -1);
 	lua_rawsetp(L, LUA_REGISTRYINDEX, &loading_key);
 	lua_newtable(L);
-	protect(L);
-	lua_getmetatable(L, -1);
-	lua_pushcfunction(L, script_refuse_write);
-	lua_setfield(L, -2, "__newindex");
-	lua_pop(L, 1);
+	script_sandbox_protect_table(L);
 	lua_rawsetp(L, LUA_REGISTRYINDEX, &globals_key);
 	loading.number = function_engine.number;
 }

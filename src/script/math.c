@@ -22,13 +22,6 @@ struct sequence {
 	unsigned short x[3]; /* 48 bits, the lowest first */
 };
 
-static void seed_sequence(struct sequence *sequence, uint32_t seed)
-{
-	sequence->x[0] = 0x330e;
-	sequence->x[1] = (unsigned short)(seed & 0xffff);
-	sequence->x[2] = (unsigned short)(seed >> 16);
-}
-
 static struct sequence *find_sequence(lua_State *L)
 {
 	lua_rawgetp(L, LUA_REGISTRYINDEX, &generator);
@@ -66,14 +59,9 @@ static int math_random(lua_State *L)
 
 static int math_randomseed(lua_State *L)
 {
-	seed_sequence(find_sequence(L), (uint32_t)luaL_checkinteger(L, 1));
+	const uint32_t seed = (uint32_t)luaL_checkinteger(L, 1);
+	*find_sequence(L) = (struct sequence){ { 0x330e, (uint16_t)seed, (uint16_t)(seed >> 16) } };
 	return 0;
-}
-
-void script_sandbox_seed(lua_State *L, unsigned seed)
-{
-	luaL_checkstack(L, 1, "seeding");
-	seed_sequence(find_sequence(L), seed);
 }
 
 static int math_max(lua_State *L)

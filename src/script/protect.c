@@ -22,16 +22,25 @@ int script_raise_readonly(lua_State *L)
 	return lua_error(L);
 }
 
-int script_refuse_write(lua_State *L)
+static int refuse_write(lua_State *L)
 {
 	return luaL_error(L, "Attempt to modify a readonly table");
 }
 
-int script_refuse_unknown_global(lua_State *L)
+static int refuse_unknown_global(lua_State *L)
 {
 	/* Tables may have any key; only names are worth a message. */
 	const char *name = lua_type(L, 2) == LUA_TSTRING ? lua_tostring(L, 2) : "?";
 	return luaL_error(L, "Script attempted to access nonexistent global variable '%s'", name);
+}
+
+void script_sandbox_refuse_unknown(lua_State *L, int index)
+{
+	index = lua_absindex(L, index);
+	lua_createtable(L, 0, 1);
+	lua_pushcfunction(L, refuse_unknown_global);
+	lua_setfield(L, -2, "__index");
+	lua_setmetatable(L, index);
 }
 
 bool script_push_protected(lua_State *L, int index)
@@ -55,7 +64,7 @@ static void protect_table(lua_State *L, int view)
 	lua_createtable(L, 0, 4);
 	lua_pushvalue(L, -3);
 	lua_setfield(L, -2, "__index");
-	lua_pushcfunction(L, script_refuse_write);
+	lua_pushcfunction(L, refuse_write);
 	lua_setfield(L, -2, "__newindex");
 	lua_pushvalue(L, -3);
 	lua_rawsetp(L, -2, &stands_for);
@@ -115,10 +124,7 @@ void script_sandbox_protect(lua_State *L)
 	protect_members(L, globals, view);
 	protect_strings(L, globals);
 
-	lua_newtable(L);
-	lua_pushcfunction(L, script_refuse_unknown_global);
-	lua_setfield(L, -2, "__index");
-	lua_setmetatable(L, globals);
+	script_sandbox_refuse_unknown(L, globals);
 	lua_pushvalue(L, globals);
 	lua_rawsetp(L, LUA_REGISTRYINDEX, &real_globals);
 

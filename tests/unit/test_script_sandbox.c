@@ -148,9 +148,9 @@ END_TEST
 START_TEST(test_random_numbers_start_where_they_are_told)
 {
 	setup();
-	script_sandbox_seed(L, 5);
+	assert_answer("math.randomseed(5) return 1", "1");
 	assert_answer("return math.random(1000) .. ' ' .. math.random(1000)", "525 273");
-	script_sandbox_seed(L, 5);
+	assert_answer("math.randomseed(5) return 1", "1");
 	assert_answer("return math.random(1000)", "525");
 	teardown();
 }

@@ -57,11 +57,7 @@ void script_sandbox_push_globals(lua_State *L);
  */
 int script_sandbox_load(lua_State *L, const char *text, size_t len, const char *name);
 
-/* Starts the sequence of math.random() anew from `seed`, as math.randomseed() does. */
-void script_sandbox_seed(lua_State *L, unsigned seed);
-
-/* The metamethods __newindex of a read-only table, and __index of the globals. Both raise. */
-int script_refuse_write(lua_State *L);
-int script_refuse_unknown_global(lua_State *L);
+/* Makes it an error to read a name that the table at `index` lacks, as for an unknown global. */
+void script_sandbox_refuse_unknown(lua_State *L, int index);
 
 #endif
