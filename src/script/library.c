@@ -129,33 +129,21 @@ static void read_flags(lua_State *L, struct registration *r)
 	lua_pop(L, 2);
 }
 
-/* One pair of the table at 1: the name of the argument and its value are at the top. Leaves the
- * value, if it is kept. */
-static void read_named(lua_State *L, struct registration *r, const char *name)
+/* Pushes an argument in the table at 1, and returns its index. Returns 0 if it is absent. */
+static int push_named(lua_State *L, const char *name)
 {
-	if (strcmp(name, "function_name") == 0) {
-		if (!lua_isstring(L, -1))
-			(void)engine_raise(
-				L, "function_name argument given to redis.register_function "
-				   "must be a string");
-		r->name = lua_gettop(L);
-	} else if (strcmp(name, "description") == 0) {
-		if (!lua_isstring(L, -1))
-			(void)engine_raise(L,
-					   "description argument given to redis.register_function "
-					   "must be a string");
-		r->text = lua_gettop(L);
-	} else if (strcmp(name, "callback") == 0) {
-		if (!lua_isfunction(L, -1))
-			(void)engine_raise(
-				L, "callback argument given to redis.register_function must "
-				   "be a function");
-		r->callback = lua_gettop(L);
-	} else if (strcmp(name, "flags") == 0) {
-		read_flags(L, r);
-	} else {
-		(void)engine_raise(L, "unknown argument given to redis.register_function");
-	}
+	lua_pushstring(L, name);
+	if (lua_rawget(L, 1) != LUA_TNIL)
+		return lua_gettop(L);
+	lua_pop(L, 1);
+	return 0;
+}
+
+static void require_named(lua_State *L, bool is_valid, const char *name, const char *type)
+{
+	const char *format = "%s argument given to redis.register_function must be a %s";
+	if (!is_valid)
+		(void)engine_raise(L, lua_pushfstring(L, format, name, type));
 }
 
 static void read_table(lua_State *L, struct registration *r)
@@ -178,14 +166,14 @@ static void read_table(lua_State *L, struct registration *r)
 			(void)engine_raise(L, "unknown argument given to redis.register_function");
 		lua_pop(L, 1);
 	}
-	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
-		lua_pushstring(L, names[i]);
-		lua_rawget(L, 1);
-		if (lua_isnil(L, -1))
-			lua_pop(L, 1);
-		else
-			read_named(L, r, names[i]);
-	}
+	r->name = push_named(L, "function_name");
+	require_named(L, !r->name || lua_isstring(L, -1), "function_name", "string");
+	r->text = push_named(L, "description");
+	require_named(L, !r->text || lua_isstring(L, -1), "description", "string");
+	r->callback = push_named(L, "callback");
+	require_named(L, !r->callback || lua_isfunction(L, -1), "callback", "function");
+	if (push_named(L, "flags"))
+		read_flags(L, r);
 	if (r->name == 0)
 		(void)engine_raise(L, "redis.register_function must get a function name argument");
 	if (r->callback == 0)
