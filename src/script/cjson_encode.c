@@ -21,24 +21,11 @@ static _Noreturn void refuse(lua_State *L, int index, const char *why)
 /* What follows the backslash of this byte: 0 if it stands for itself, 'u' for a code. */
 static char escape_of(unsigned char byte)
 {
-	switch (byte) {
-	case '"':
-	case '\\':
-	case '/':
-		return (char)byte;
-	case '\b':
-		return 'b';
-	case '\t':
-		return 't';
-	case '\n':
-		return 'n';
-	case '\f':
-		return 'f';
-	case '\r':
-		return 'r';
-	default:
-		return byte < ' ' || byte == 0x7f ? 'u' : 0;
-	}
+	static const char letters[UINT8_MAX + 1] = {
+		['"'] = '"',  ['\\'] = '\\', ['/'] = '/',  ['\b'] = 'b', ['\t'] = 't',
+		['\n'] = 'n', ['\f'] = 'f',  ['\r'] = 'r', [0x7f] = 'u',
+	};
+	return letters[byte] == 0 && byte < ' ' ? 'u' : letters[byte];
 }
 
 static void add_string(struct encoder *e, lua_State *L, int index)

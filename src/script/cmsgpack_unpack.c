@@ -93,31 +93,24 @@ static void push_integer(struct input *in, unsigned size)
 	lua_pushnumber(in->L, (double)number);
 }
 
-/* Those that need no more than their first byte, or say a count in it. Returns false for others. */
-static bool unpack_short(struct input *in, unsigned char byte)
-{
-	if (byte < MSGPACK_FIXMAP)
-		lua_pushnumber(in->L, byte);
-	else if (byte < MSGPACK_FIXARRAY)
-		unpack_map(in, byte & 0x0f);
-	else if (byte < MSGPACK_FIXSTR)
-		unpack_array(in, byte & 0x0f);
-	else if (byte < MSGPACK_NIL)
-		push_string(in, byte & 0x1f);
-	else if (byte >= MSGPACK_FIXINT_NEGATIVE)
-		lua_pushnumber(in->L, byte - 256);
-	else
-		return false;
-	return true;
-}
-
 static void unpack_value(struct input *in)
 {
 	luaL_checkstack(in->L, 1, "in function mp_decode_to_lua_type");
 	unsigned char byte = *take(in, 1);
-	if (unpack_short(in, byte))
-		return;
 	switch (byte) {
+	case 0 ... MSGPACK_FIXMAP - 1:
+	case MSGPACK_FIXINT_NEGATIVE ... UINT8_MAX:
+		lua_pushnumber(in->L, (int8_t)byte);
+		break;
+	case MSGPACK_FIXMAP ... MSGPACK_FIXARRAY - 1:
+		unpack_map(in, byte & 0x0f);
+		break;
+	case MSGPACK_FIXARRAY ... MSGPACK_FIXSTR - 1:
+		unpack_array(in, byte & 0x0f);
+		break;
+	case MSGPACK_FIXSTR ... MSGPACK_NIL - 1:
+		push_string(in, byte & 0x1f);
+		break;
 	case MSGPACK_NIL:
 		lua_pushnil(in->L);
 		break;
@@ -129,24 +122,17 @@ static void unpack_value(struct input *in)
 	case MSGPACK_FLOAT64:
 		push_real(in, byte == MSGPACK_FLOAT32 ? 4 : 8);
 		break;
-	case MSGPACK_UINT8:
-	case MSGPACK_UINT8 + 1:
-	case MSGPACK_UINT8 + 2:
+	case MSGPACK_UINT8 ... MSGPACK_UINT64 - 1:
 		lua_pushnumber(in->L, (double)take_bits(in, 1U << (byte - MSGPACK_UINT8)));
 		break;
 	case MSGPACK_UINT64:
 		/* From 2^63 on they come out negative, as with Redis. */
 		push_integer(in, 8);
 		break;
-	case MSGPACK_INT8:
-	case MSGPACK_INT8 + 1:
-	case MSGPACK_INT8 + 2:
-	case MSGPACK_INT64:
+	case MSGPACK_INT8 ... MSGPACK_INT64:
 		push_integer(in, 1U << (byte - MSGPACK_INT8));
 		break;
-	case MSGPACK_STR8:
-	case MSGPACK_STR16:
-	case MSGPACK_STR32:
+	case MSGPACK_STR8 ... MSGPACK_STR32:
 		push_string(in, take_bits(in, 1U << (byte - MSGPACK_STR8)));
 		break;
 	case MSGPACK_ARRAY16:

@@ -18,6 +18,7 @@
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/memory.h"
 #include "engine.h"
+#include "script-local.h"
 
 enum {
 	DEPTH_MAX = RESP_DEPTH_MAX - 8, /* of a reply: EXEC may put it into another one */
@@ -175,16 +176,6 @@ static void ask_for_room(lua_State *L, struct writing *w, size_t n)
 		(void)engine_doom(L, DOOM_ABORTED, ERR_OOM_NODE);
 }
 
-static void write_number(lua_State *L, struct writing *w)
-{
-	const double limit = 9223372036854775808.0; /* 2^63 */
-	double v = lua_tonumber(L, -1);
-	int64_t i = v >= -limit && v < limit ? (int64_t)v : INT64_MIN;
-	if (lua_isinteger(L, -1))
-		i = lua_tointeger(L, -1);
-	resp_write_int(w->out, i);
-}
-
 static void write_bool(lua_State *L, struct writing *w)
 {
 	bool v = lua_toboolean(L, -1);
@@ -331,7 +322,7 @@ static void write_one(lua_State *L, struct writing *w, unsigned depth)
 		write_bool(L, w);
 		break;
 	case LUA_TNUMBER:
-		write_number(L, w);
+		resp_write_int(w->out, script_truncate(lua_tonumber(L, -1)));
 		break;
 	case LUA_TTABLE:
 		write_table(L, w, depth);

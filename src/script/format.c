@@ -1,6 +1,7 @@
 /* string.format() with the directives of Lua 5.1: %u too, %d of a number with a fraction, %q of
  * numbers. */
 #include <ctype.h>
+#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -45,18 +46,21 @@ static void read_directive(lua_State *L, const char *at, struct directive *direc
 	directive->end = at;
 }
 
-static void finish_directive(struct directive *directive, const char *modifier, char letter)
-{
-	char *end = stpcpy(directive->text + directive->len, modifier);
-	end[0] = letter;
-	end[1] = '\0';
-}
-
 /* The directive was put together by read_directive(), so the compiler cannot check it. */
 #pragma GCC diagnostic ignored "-Wformat-nonliteral"
 
-static void add_item(struct outbuf *out, const char *item, int len)
+/* Adds the one value that follows, which has the type that `modifier` and the letter ask for. */
+static void add_item(struct outbuf *out, struct directive *directive, const char *modifier, ...)
 {
+	char item[ITEM_MAX];
+	char *end = stpcpy(directive->text + directive->len, modifier);
+	va_list value;
+
+	end[0] = *directive->end;
+	end[1] = '\0';
+	va_start(value, modifier);
+	int len = vsnprintf(item, sizeof(item), directive->text, value);
+	va_end(value);
 	outbuf_add(out, item, (size_t)len);
 }
 
@@ -65,13 +69,10 @@ static void add_string(lua_State *L, struct outbuf *out, struct directive *direc
 {
 	size_t len;
 	const char *text = luaL_checklstring(L, argument, &len);
-	if (!directive->has_precision && len >= 100) {
+	if (!directive->has_precision && len >= 100)
 		outbuf_add(out, text, len);
-		return;
-	}
-	char item[ITEM_MAX];
-	finish_directive(directive, "", 's');
-	add_item(out, item, snprintf(item, sizeof(item), directive->text, text));
+	else
+		add_item(out, directive, "", text);
 }
 
 /* %q: a text that Lua reads as this string. */
@@ -105,13 +106,9 @@ static void add_quoted(lua_State *L, struct outbuf *out, int argument)
 static void add_argument(lua_State *L, struct outbuf *out, struct directive *directive, char letter,
 			 int argument)
 {
-	char item[ITEM_MAX];
 	switch (letter) {
 	case 'c':
-		finish_directive(directive, "", letter);
-		add_item(out, item,
-			 snprintf(item, sizeof(item), directive->text,
-				  (int)luaL_checknumber(L, argument)));
+		add_item(out, directive, "", (int)luaL_checknumber(L, argument));
 		break;
 	case 'd':
 	case 'i':
@@ -119,10 +116,7 @@ static void add_argument(lua_State *L, struct outbuf *out, struct directive *dir
 	case 'u':
 	case 'x':
 	case 'X':
-		finish_directive(directive, "ll", letter);
-		add_item(out, item,
-			 snprintf(item, sizeof(item), directive->text,
-				  (long long)luaL_checkinteger(L, argument)));
+		add_item(out, directive, "ll", (long long)luaL_checkinteger(L, argument));
 		break;
 	case 'a':
 	case 'A':
@@ -131,10 +125,7 @@ static void add_argument(lua_State *L, struct outbuf *out, struct directive *dir
 	case 'f':
 	case 'g':
 	case 'G':
-		finish_directive(directive, "", letter);
-		add_item(out, item,
-			 snprintf(item, sizeof(item), directive->text,
-				  (double)luaL_checknumber(L, argument)));
+		add_item(out, directive, "", (double)luaL_checknumber(L, argument));
 		break;
 	case 'q':
 		add_quoted(L, out, argument);

@@ -20,8 +20,18 @@ struct format {
 	size_t alignment;
 };
 
+enum option_kind {
+	OPTION_CONTROL, /* see apply_control() */
+	OPTION_INTEGER,
+	OPTION_REAL,
+	OPTION_PADDING,
+	OPTION_BYTES,
+	OPTION_TERMINATED,
+};
+
 /* One option of a format, with its size in bytes; 0 for a string without fixed size. */
 struct option {
+	enum option_kind kind;
 	char letter;
 	size_t size;
 };
@@ -50,41 +60,36 @@ static size_t read_integer_size(lua_State *L, struct format *format)
 
 static struct option next_option(lua_State *L, struct format *format)
 {
-	struct option option = { .letter = *format->at++ };
-	switch (option.letter) {
+	const char letter = *format->at++;
+
+	switch (letter) {
 	case 'B':
 	case 'b':
-	case 'x':
-		option.size = 1;
-		break;
+		return (struct option){ OPTION_INTEGER, letter, 1 };
 	case 'H':
 	case 'h':
-		option.size = sizeof(short);
-		break;
+		return (struct option){ OPTION_INTEGER, letter, sizeof(short) };
 	case 'L':
 	case 'l':
-		option.size = sizeof(long);
-		break;
+		return (struct option){ OPTION_INTEGER, letter, sizeof(long) };
 	case 'T':
-		option.size = sizeof(size_t);
-		break;
-	case 'f':
-		option.size = sizeof(float);
-		break;
-	case 'd':
-		option.size = sizeof(double);
-		break;
-	case 'c':
-		option.size = read_size(L, format, 1);
-		break;
-	case 'i':
+		return (struct option){ OPTION_INTEGER, letter, sizeof(size_t) };
 	case 'I':
-		option.size = read_integer_size(L, format);
-		break;
+	case 'i':
+		return (struct option){ OPTION_INTEGER, letter, read_integer_size(L, format) };
+	case 'f':
+		return (struct option){ OPTION_REAL, letter, sizeof(float) };
+	case 'd':
+		return (struct option){ OPTION_REAL, letter, sizeof(double) };
+	case 'x':
+		return (struct option){ OPTION_PADDING, letter, 1 };
+	case 'c':
+		return (struct option){ OPTION_BYTES, letter, read_size(L, format, 1) };
+	case 's':
+		return (struct option){ OPTION_TERMINATED, letter, 0 };
 	default:
-		break;
+		return (struct option){ OPTION_CONTROL, letter, 0 };
 	}
-	return option;
 }
 
 /* What is no item: byte order, alignment, blanks. */
@@ -172,27 +177,18 @@ static int pack_option(lua_State *L, struct outbuf *out, struct format *format,
 {
 	size_t len;
 	const char *text;
-	switch (option.letter) {
-	case 'b':
-	case 'B':
-	case 'h':
-	case 'H':
-	case 'l':
-	case 'L':
-	case 'T':
-	case 'i':
-	case 'I':
+	switch (option.kind) {
+	case OPTION_INTEGER:
 		add_integer(out, format, option.size, luaL_checknumber(L, argument));
 		return argument + 1;
-	case 'f':
-	case 'd':
+	case OPTION_REAL:
 		add_real(out, format, option.size, luaL_checknumber(L, argument));
 		return argument + 1;
-	case 'x':
+	case OPTION_PADDING:
 		outbuf_add_byte(out, 0);
 		return argument;
-	case 'c':
-	case 's':
+	case OPTION_BYTES:
+	case OPTION_TERMINATED:
 		text = luaL_checklstring(L, argument, &len);
 		argument++;
 		if (option.size == 0)
@@ -280,32 +276,23 @@ static size_t unpack_option(lua_State *L, struct format *format, struct option o
 	size_t len;
 	const char *data = lua_tolstring(L, 2, &len);
 	size_t size = option.size;
-	switch (option.letter) {
-	case 'b':
-	case 'B':
-	case 'h':
-	case 'H':
-	case 'l':
-	case 'L':
-	case 'T':
-	case 'i':
-	case 'I':
+	switch (option.kind) {
+	case OPTION_INTEGER:
 		lua_pushnumber(L, read_integer(data + position, format, size,
 					       islower((unsigned char)option.letter)));
 		break;
-	case 'x':
+	case OPTION_PADDING:
 		return position + size;
-	case 'f':
-	case 'd':
+	case OPTION_REAL:
 		lua_pushnumber(L, read_real(data + position, format, size));
 		break;
-	case 'c':
+	case OPTION_BYTES:
 		if (size == 0)
 			size = take_size(L, results);
 		check_data(L, len, position, size);
 		lua_pushlstring(L, data + position, size);
 		break;
-	case 's': {
+	case OPTION_TERMINATED: {
 		const char *end = memchr(data + position, '\0', len - position);
 		if (end == NULL)
 			luaL_error(L, "unfinished string in data");
