@@ -3,9 +3,9 @@
  * Two states: one for EVAL, one for functions, so that a library cannot reach what scripts see.
  * heap.c counts and limits their memory.
  *
- * A script is interrupted now and then to look whether it shall end (interrupt.c), and redis.call()
- * looks, too. A script that shall end is doomed: the error that says so is raised again at each
- * step that it takes after having caught it.
+ * A script is interrupted now and then to look whether it shall end, and redis.call() looks, too.
+ * A script that shall end is doomed: the error that says so is raised again at each step that it
+ * takes after having caught it.
  *
  * Errors of Lua are longjmp()s over the C functions between; none of those holds anything. The
  * other longjmp() of a worker, tx_try(), never crosses a frame of Lua: a command runs under a
@@ -13,8 +13,12 @@
  */
 #include "engine.h"
 
+#include <errno.h>
+#include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <sysexits.h>
+#include <time.h>
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/num.h"
@@ -23,7 +27,7 @@
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/script/sandbox.h"
 #include "bulkhead/script/script.h"
-#include "interrupt.h"
+#include "script-local.h"
 
 enum { LOOK_EVERY_NS = 5000000 };
 
@@ -187,6 +191,49 @@ uint64_t engine_look(lua_State *L)
 	return now;
 }
 
+/* ---- interrupting ---- */
+
+/* Lua 5.3 pays for a count hook at every instruction: a loop that computes takes nearly twice as
+ * long. So there is no hook while a script runs; a timer's signal sets one, which is called at the
+ * next instruction and takes itself away. lua_sethook() is made for being called by a signal.
+ *
+ * The timer goes once and starts itself again only while a script runs, so that short scripts
+ * cost no system call each. It counts CPU time, so it never wakes a sleeping worker. */
+static timer_t timer;
+static volatile sig_atomic_t is_ticking;
+
+/* Calls only what a signal handler may. */
+static void start_timer(void)
+{
+	static const struct itimerspec once = { .it_value.tv_nsec = LOOK_EVERY_NS };
+	is_ticking = 1;
+	(void)timer_settime(timer, 0, &once, NULL);
+}
+
+static void on_signal(int signal)
+{
+	int saved = errno;
+	(void)signal;
+	is_ticking = 0;
+	if (script_thread != NULL) {
+		lua_sethook(script_thread, hook, LUA_MASKCOUNT, 1);
+		start_timer();
+	}
+	errno = saved;
+}
+
+/* Once, before the sandbox. */
+static void create_timer(void)
+{
+	struct sigaction action = { .sa_handler = on_signal, .sa_flags = SA_RESTART };
+	struct sigevent event = { .sigev_notify = SIGEV_SIGNAL, .sigev_signo = SIGALRM };
+	if (sigaction(SIGALRM, &action, NULL) != 0 ||
+	    timer_create(CLOCK_THREAD_CPUTIME_ID, &event, &timer) != 0)
+		fatal(EX_OSERR, "cannot create the script timer: %s", strerror(errno));
+}
+
+/* ---- reporting errors ---- */
+
 /* The error becomes a table with `err`, and with the place where it was raised. */
 static int on_error(lua_State *L)
 {
@@ -290,7 +337,9 @@ static void begin(struct script_run *run)
 	run->error[0] = 0;
 	run->looked_ns = clock_mono_ns();
 	run->engine->cycles = 0;
-	interrupt_begin(engine_state(run->engine));
+	script_thread = engine_state(run->engine);
+	if (!is_ticking)
+		start_timer();
 	if (host)
 		host->script_begin(host->arg, run->x, run->is_function, run->name, run->looked_ns);
 }
@@ -298,7 +347,8 @@ static void begin(struct script_run *run)
 static void end(struct script_run *run)
 {
 	const struct exec_host *host = run->x->host;
-	interrupt_end(run->engine->L);
+	script_thread = NULL;
+	lua_sethook(run->engine->L, NULL, 0, 0);
 	const char *refusal = host ? host->script_end(host->arg, run->is_dirty) : NULL;
 	if (refusal != NULL && (run->doom == DOOM_NONE || run->doom == DOOM_KILLED)) {
 		run->doom = DOOM_ABORTED;
@@ -463,7 +513,7 @@ bool script_prepare(struct exec *x, struct engine *e, const char *name, uint32_t
 
 void script_start(void)
 {
-	interrupt_start(hook);
+	create_timer();
 	command_set_handler(COMMAND_eval, script_run_eval);
 	command_set_handler(COMMAND_eval_ro, script_run_eval);
 	command_set_handler(COMMAND_evalsha, script_run_evalsha);

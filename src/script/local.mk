@@ -10,7 +10,6 @@ src_script_libscript_a_SOURCES = \
 	src/script/api.c \
 	src/script/base.c \
 	src/script/bit.c \
-	src/script/blocks.c \
 	src/script/bytecode.c \
 	src/script/call.c \
 	src/script/cjson.c \
@@ -27,7 +26,6 @@ src_script_libscript_a_SOURCES = \
 	src/script/format.c \
 	src/script/frame.c \
 	src/script/heap.c \
-	src/script/interrupt.c \
 	src/script/library.c \
 	src/script/math.c \
 	src/script/numbers.c \
