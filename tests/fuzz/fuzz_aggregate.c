@@ -88,20 +88,17 @@ static void try_expression(struct arg text)
 
 static void run(struct search_request *r, const struct search_index *index)
 {
-	struct search_cursors *cursors = search_cursors_create(1 << 10, 0);
 	struct buf reply = { 0 };
 	size_t len;
-	search_request_use_cursors(r, cursors, 1);
 	for (int attempt = 0; attempt < 2; attempt++) { /* as when a hit has changed */
 		search_request_match(r, index);
 		while (search_request_pending(r) > 0)
 			search_request_supply(r, document(search_request_key(r, 0)->name.ptr[0]));
 	}
-	const bool is_good = search_request_finish(r, &reply);
+	const bool is_good = search_request_finish(r, &reply) == SEARCH_SUCCEEDED;
 	BH_ASSERT(resp_skip(reply.data, reply.len, &len) == RESP_READ_DONE && len == reply.len);
 	BH_ASSERT(is_good == (reply.data[0] != '-'));
 	search_request_destroy(r);
-	search_cursors_destroy(cursors);
 	buf_free(&reply);
 }
 
@@ -121,8 +118,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		.limits = { .dialect = 2,
 			    .timeout_ms = 1000,
 			    .aggregate_results_max = 100,
-			    .bytes_max = 4u * data[0] * data[0] },
+			    .bytes_max = 4u * data[0] * data[0],
+			    .cursors_max = 1,
+			    .cursor_idle_ms = UINT32_MAX },
 		.started_ms = clock_mono_ms(),
+		.cursors = search_cursors_create(1 << 10, 0),
 	};
 	for (uint32_t i = 0; i < call.count; i++)
 		try_expression(words[i]);
@@ -130,5 +130,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	BH_ASSERT((r == NULL) == (error.text[0] != '\0'));
 	if (r != NULL)
 		run(r, index);
+	search_cursors_destroy(call.cursors);
 	return 0;
 }

@@ -101,25 +101,12 @@ static const struct arg *denied_prefix(const struct job *job)
 	return denied;
 }
 
-static enum search_command engine_command(const struct command *cmd)
-{
-	switch (cmd->id) {
-	case COMMAND_ft_aggregate:
-		return SEARCH_AGGREGATE;
-	case COMMAND_ft_explain:
-		return SEARCH_EXPLAIN;
-	case COMMAND_ft_explaincli:
-		return SEARCH_EXPLAINCLI;
-	case COMMAND_ft_hybrid:
-		return SEARCH_HYBRID;
-	case COMMAND_ft_profile:
-		return SEARCH_PROFILE;
-	case COMMAND_ft_tagvals:
-		return SEARCH_TAGVALS;
-	default:
-		return SEARCH_SEARCH;
-	}
-}
+/* All others are SEARCH_SEARCH. */
+static const enum search_command engine_commands[COMMAND__COUNT] = {
+	[COMMAND_ft_aggregate] = SEARCH_AGGREGATE,   [COMMAND_ft_explain] = SEARCH_EXPLAIN,
+	[COMMAND_ft_explaincli] = SEARCH_EXPLAINCLI, [COMMAND_ft_hybrid] = SEARCH_HYBRID,
+	[COMMAND_ft_profile] = SEARCH_PROFILE,       [COMMAND_ft_tagvals] = SEARCH_TAGVALS,
+};
 
 /* Returns NULL if it has written the reply. */
 static struct search_request *create_request(struct job *job)
@@ -127,7 +114,7 @@ static struct search_request *create_request(struct job *job)
 	const struct search_request_head *h = &job->head;
 	const bool is_of_cursor = job->cmd->id == COMMAND_ft_cursor;
 	const struct search_call call = {
-		.command = engine_command(job->cmd),
+		.command = engine_commands[job->cmd->id],
 		.args = job->argv + (is_of_cursor ? 1 : 2),
 		.count = job->argc - (is_of_cursor ? 1 : 2),
 		.resp = h->resp,
@@ -137,8 +124,12 @@ static struct search_request *create_request(struct job *job)
 			    .timeout_ms = h->timeout_ms,
 			    .search_results_max = h->search_results_max,
 			    .aggregate_results_max = h->aggregate_results_max,
-			    .bytes_max = job->bytes_max },
+			    .bytes_max = job->bytes_max,
+			    .cursors_max = h->cursors_max,
+			    .cursor_idle_ms = h->cursor_idle_ms },
 		.started_ms = clock_mono_ms() - job->run_ms,
+		.deadline_ms = job->deadline_ms,
+		.cursors = searchd.cursors,
 		.is_cancelled = &job->is_cancelled,
 		.may_page = job->may_page,
 		.only_holds = is_of_cursor && job->is_early,
@@ -147,7 +138,7 @@ static struct search_request *create_request(struct job *job)
 	};
 	struct search_error error;
 	if (is_of_cursor)
-		return search_cursors_command(searchd.cursors, job->schema, &call, &job->reply);
+		return search_cursors_command(job->schema, &call, &job->reply);
 	struct search_request *r = search_request_create(job->schema, &call, &error);
 	if (!r)
 		resp_write_error(&job->reply, error.text);
@@ -166,10 +157,6 @@ FAULT_FUNCTION static void match_query(struct job *job)
 		!job->engine || job->needed_fields > job->exact_fields ? JOB_AGAIN : JOB_OPEN;
 	if (job->outcome == JOB_AGAIN)
 		return;
-	search_request_use_cursors(job->request, searchd.cursors, job->head.cursors_max);
-	search_request_limit_idle(job->request, job->head.cursor_idle_ms);
-	if (job->deadline_ms != 0)
-		search_request_limit_time(job->request, job->deadline_ms);
 	activity_expect_end(search_request_deadline_ms(job->request));
 	search_request_match(job->request, job->engine);
 }
@@ -207,7 +194,7 @@ static void begin_needs(struct job *job)
 /* The transaction may raise the limits before the search. */
 static void rehearse(struct job *job)
 {
-	const enum search_command command = engine_command(job->cmd);
+	const enum search_command command = engine_commands[job->cmd->id];
 	const bool has_hits = job->cmd->id != COMMAND_ft_info && command != SEARCH_EXPLAIN &&
 			      command != SEARCH_EXPLAINCLI;
 	job->head.search_results_max = job->head.aggregate_results_max = INT64_MAX;
@@ -303,15 +290,14 @@ void job_complete(struct job *job)
 	activity_expect_end(search_request_deadline_ms(job->request));
 	if (!supply_content(job))
 		return;
-	(void)search_request_finish(job->request, &job->reply);
-	job->short_pages += search_request_is_short(job->request);
-	if (search_request_has_timed_out(job->request))
+	const enum search_outcome outcome = search_request_finish(job->request, &job->reply);
+	job->short_pages += outcome == SEARCH_IS_SHORT;
+	if (outcome == SEARCH_TIMED_OUT)
 		job->outcome = JOB_TIMED_OUT;
-	else if (search_request_is_short(job->request))
+	else if (outcome == SEARCH_IS_SHORT)
 		job->outcome = JOB_AGAIN;
 	else
-		job->outcome =
-			search_request_lacks_memory(job->request) ? JOB_NO_MEMORY : JOB_ANSWERED;
+		job->outcome = outcome == SEARCH_LACKS_MEMORY ? JOB_NO_MEMORY : JOB_ANSWERED;
 	job_clear(job);
 }
 

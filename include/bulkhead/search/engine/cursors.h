@@ -31,18 +31,11 @@ void search_cursors_destroy(struct search_cursors *table);
 /* Changes that limit. Open cursors stay. */
 void search_cursors_set_limit(struct search_cursors *table, uint64_t bytes_max);
 
-/* Gives a request the table for its cursor, before search_request_finish(). Does nothing unless it
- * is an FT.AGGREGATE. The request fails if it needs a cursor and its index has `count_max`. */
-void search_request_use_cursors(struct search_request *r, struct search_cursors *table,
-				uint64_t count_max);
-/* Likewise sets the default and the maximum of MAXIDLE. */
-void search_request_limit_idle(struct search_request *r, uint32_t idle_ms);
-
 /* Runs FT.CURSOR READ, DEL or GC. call->args[0] is the subcommand, and args[1] the name or alias
  * that the host has resolved to `schema`. Returns NULL if it has appended the reply. Otherwise the
  * request makes the page, and the cursor is busy until that is destroyed. */
-struct search_request *search_cursors_command(struct search_cursors *table, struct schema *schema,
-					      const struct search_call *call, struct buf *out);
+struct search_request *search_cursors_command(struct schema *schema, const struct search_call *call,
+					      struct buf *out);
 
 /* Frees the cursors that have been idle for too long; for a timer. Returns how many. */
 uint32_t search_cursors_expire(struct search_cursors *table);

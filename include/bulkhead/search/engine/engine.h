@@ -11,6 +11,7 @@
 #include "bulkhead/search/schema/definition.h"
 #include "bulkhead/search/schema/omission.h"
 
+struct search_cursors;
 struct search_index;
 struct search_request;
 struct vector_index;
@@ -135,6 +136,8 @@ struct search_limits {
 	uint64_t search_results_max;    /* MAXSEARCHRESULTS */
 	uint64_t aggregate_results_max; /* MAXAGGREGATERESULTS */
 	uint64_t bytes_max;             /* of one request's rows, groups and reply */
+	uint64_t cursors_max;           /* of the index */
+	uint32_t cursor_idle_ms;        /* the default and the maximum of MAXIDLE */
 };
 
 struct search_call {
@@ -144,11 +147,13 @@ struct search_call {
 	int resp;
 	struct search_limits limits;
 	uint64_t started_ms;              /* monotonic; the timeout counts from here */
+	uint64_t deadline_ms;             /* likewise; it times out then at the latest. 0: none */
+	struct search_cursors *cursors;   /* for WITHCURSOR and FT.CURSOR */
 	const _Atomic bool *is_cancelled; /* optional; must outlive the request */
 	bool may_page;                    /* the pages of a cursor may show different moments */
 	bool only_holds;   /* FT.CURSOR makes all remaining rows for later reads, and answers OK */
 	bool expects_held; /* with that: it fails if it has rows to make */
-	uint32_t short_pages; /* earlier attempts that ended with search_request_is_short() */
+	uint32_t short_pages; /* earlier attempts that ended with SEARCH_IS_SHORT */
 };
 
 /* Phase 1. Copies the arguments and retains the schema. Returns NULL if it has set the error. */
@@ -157,8 +162,6 @@ struct search_request *search_request_create(struct schema *schema, const struct
 void search_request_destroy(struct search_request *r);
 /* Returns the monotonic time of the request's timeout, or UINT64_MAX. */
 uint64_t search_request_deadline_ms(const struct search_request *r);
-/* Makes that no later than this one. */
-void search_request_limit_time(struct search_request *r, uint64_t deadline_ms);
 /* Returns how many of the schema's fields, from the first on, it may read from the index. */
 uint32_t search_request_field_count(const struct search_request *r);
 /* Returns what the request needs from the shards for each hit, or NULL for nothing. The index
@@ -177,13 +180,17 @@ const struct search_key *search_request_key(const struct search_request *r, size
 /* Consumes the content of the next hit. */
 void search_request_supply(struct search_request *r, struct arg content);
 
-/* Phase 4 needs no index. Appends the reply, or the error of any phase; then it returns false. */
-bool search_request_finish(struct search_request *r, struct buf *out);
-bool search_request_has_timed_out(const struct search_request *r);
-/* Returns true if it has failed because of limits.bytes_max. */
-bool search_request_lacks_memory(const struct search_request *r);
-/* Returns true if it has failed because its hits did not fill the page of a cursor. The host then
- * makes the request again, which takes more. */
-bool search_request_is_short(const struct search_request *r);
+enum search_outcome {
+	SEARCH_SUCCEEDED,
+	SEARCH_FAILED, /* for none of the following reasons */
+	SEARCH_TIMED_OUT,
+	SEARCH_LACKS_MEMORY, /* limits.bytes_max */
+	/* The hits did not fill the page of a cursor. The host then makes the request again, which
+	 * takes more. */
+	SEARCH_IS_SHORT,
+};
+
+/* Phase 4 needs no index. Appends the reply, or the error of any phase. */
+enum search_outcome search_request_finish(struct search_request *r, struct buf *out);
 
 #endif

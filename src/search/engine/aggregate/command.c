@@ -94,9 +94,7 @@ static void finish(struct search_request *r, struct buf *out)
 	struct reply_rows *rows = &a->pipeline.reply;
 	if (!a->plan.is_paged && !pipeline_finish(&a->pipeline))
 		return;
-	if (a->plan.has_cursor && a->cursors == NULL)
-		search_fail(&r->budget.error, "WITHCURSOR is not available");
-	else if (a->plan.has_cursor)
+	if (a->plan.has_cursor)
 		cursor_send_page(a, out);
 	else if (search_budget_reserve(&r->budget, rows->bytes.len))
 		reply_rows_send(rows, UINT64_MAX, r->call.resp, out);
@@ -118,18 +116,3 @@ const struct request_ops aggregate_ops = {
 	.finish = finish,
 	.fini = aggregate_fini,
 };
-
-void search_request_use_cursors(struct search_request *r, struct search_cursors *table,
-				uint64_t count_max)
-{
-	if (r->ops != &aggregate_ops)
-		return;
-	aggregate_of(r)->cursors = table;
-	aggregate_of(r)->cursors_max = count_max;
-}
-
-void search_request_limit_idle(struct search_request *r, uint32_t idle_ms)
-{
-	if (r->ops == &aggregate_ops && aggregate_of(r)->plan.idle_ms > idle_ms)
-		aggregate_of(r)->plan.idle_ms = idle_ms;
-}

@@ -8,8 +8,6 @@ struct aggregate {
 	struct search_request request;
 	struct plan plan;
 	struct pipeline pipeline;
-	uint64_t cursors_max; /* of the index */
-	struct search_cursors *cursors;
 	struct cursor *cursor; /* that is busy for this request */
 	/* paging.c */
 	struct position *position; /* the cursor's; NULL for the first page */

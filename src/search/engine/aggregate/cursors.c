@@ -194,7 +194,7 @@ static void give_cursor(struct search_cursors *table, struct cursor *c)
 void cursor_release(struct aggregate *a)
 {
 	if (a->cursor != NULL)
-		give_cursor(a->cursors, a->cursor);
+		give_cursor(a->request.call.cursors, a->cursor);
 }
 
 static void send_page(struct reply_rows *rows, struct cursor *c, int resp, struct buf *out)
@@ -211,11 +211,13 @@ static void send_page(struct reply_rows *rows, struct cursor *c, int resp, struc
 static bool has_space(struct search_cursors *table, struct aggregate *a, size_t bytes)
 {
 	struct search_request *r = &a->request;
-	if (table->count >= a->cursors_max && count_cursors(table, r->schema) >= a->cursors_max)
+	const uint64_t most = r->call.limits.cursors_max;
+
+	if (table->count >= most && count_cursors(table, r->schema) >= most)
 		return search_fail(&r->budget.error,
 				   "INDEX_CURSOR_LIMIT of %" PRIu64
 				   " has been reached for an index",
-				   a->cursors_max);
+				   most);
 	if (table->bytes + bytes > table->bytes_max)
 		return search_fail(&r->budget.error,
 				   "Cursors with at most %" PRIu64 " bytes of rows can be open; "
@@ -231,7 +233,7 @@ static struct cursor *add_cursor(struct search_cursors *table, const struct aggr
 	*c = (struct cursor){
 		.schema = schema_retain(a->request.schema),
 		.bytes = bytes,
-		.idle_ms = a->plan.idle_ms,
+		.idle_ms = MIN(a->plan.idle_ms, a->request.call.limits.cursor_idle_ms),
 		.is_busy = true,
 	};
 	while (c->id == 0 || find_cursor(table, c->id) != NULL)
@@ -247,7 +249,7 @@ static struct cursor *add_cursor(struct search_cursors *table, const struct aggr
 /* Gives the request a cursor if it has none. Returns false if there is no space for that. */
 static bool open_cursor(struct aggregate *a, uint64_t bytes)
 {
-	struct search_cursors *table = a->cursors;
+	struct search_cursors *table = a->request.call.cursors;
 	if (a->cursor == NULL) {
 		bytes += sizeof(struct cursor);
 		search_cursors_expire(table);
@@ -273,7 +275,7 @@ static void keep_rows(struct aggregate *a)
 
 static void keep_position(struct aggregate *a)
 {
-	struct search_cursors *table = a->cursors;
+	struct search_cursors *table = a->request.call.cursors;
 	pthread_mutex_lock(&table->lock);
 	const uint64_t free_bytes = table->bytes_max - MIN(table->bytes, table->bytes_max);
 	pthread_mutex_unlock(&table->lock);
@@ -287,7 +289,7 @@ static void keep_position(struct aggregate *a)
 /* The rows replace the position, so that no later write changes them. */
 static void hold_rows(struct aggregate *a, struct buf *out)
 {
-	struct search_cursors *table = a->cursors;
+	struct search_cursors *table = a->request.call.cursors;
 	struct reply_rows *rows = &a->pipeline.reply;
 	struct cursor *c = a->cursor;
 	pthread_mutex_lock(&table->lock);
@@ -323,9 +325,8 @@ void cursor_send_page(struct aggregate *a, struct buf *out)
 }
 
 /* Returns the request for the cursor's next page, with the time and memory of `read`. */
-static struct search_request *resume(struct search_cursors *table, struct cursor *c,
-				     struct schema *schema, const struct search_call *read,
-				     struct search_error *error)
+static struct search_request *resume(struct cursor *c, struct schema *schema,
+				     const struct search_call *read, struct search_error *error)
 {
 	struct search_call call = *read;
 	call.command = SEARCH_AGGREGATE;
@@ -336,7 +337,6 @@ static struct search_request *resume(struct search_cursors *table, struct cursor
 	struct aggregate *a = (struct aggregate *)search_request_create(schema, &call, error);
 	if (a == NULL)
 		return NULL;
-	a->cursors = table;
 	a->cursor = c;
 	a->position = c->position;
 	a->plan.page_rows = read->only_holds ? UINT32_MAX : c->page_rows;
@@ -370,9 +370,10 @@ static bool parse_command(struct arguments *args, struct cursor_command *command
 	       search_fail(args->error, "Unknown argument `%.*s`", WORD_PRINT(*args->next));
 }
 
-struct search_request *search_cursors_command(struct search_cursors *table, struct schema *schema,
-					      const struct search_call *call, struct buf *out)
+struct search_request *search_cursors_command(struct schema *schema, const struct search_call *call,
+					      struct buf *out)
 {
+	struct search_cursors *table = call->cursors;
 	struct search_error error;
 	struct cursor_command command = { 0 };
 	if (!parse_command(&(struct arguments){ call->args, call->count, &error }, &command)) {
@@ -410,7 +411,7 @@ struct search_request *search_cursors_command(struct search_cursors *table, stru
 		c->is_exhausted = true;
 		resp_write_ok(out);
 	} else if (c->position) {
-		struct search_request *r = resume(table, c, schema, call, &error);
+		struct search_request *r = resume(c, schema, call, &error);
 		if (r != NULL)
 			return r;
 		resp_write_error(out, error.text);

@@ -55,6 +55,8 @@ static struct search_request *create(const struct request_ops *ops, struct schem
 	}
 	if (r->call.limits.timeout_ms > 0)
 		r->budget.deadline_ms = call->started_ms + r->call.limits.timeout_ms;
+	if (call->deadline_ms != 0 && call->deadline_ms < r->budget.deadline_ms)
+		r->budget.deadline_ms = call->deadline_ms;
 	r->parsed_bytes = r->budget.bytes;
 	r->times.parsed_ns = now_ns(r);
 	return r;
@@ -92,12 +94,6 @@ void search_request_destroy(struct search_request *r)
 uint64_t search_request_deadline_ms(const struct search_request *r)
 {
 	return r->budget.deadline_ms;
-}
-
-void search_request_limit_time(struct search_request *r, uint64_t deadline_ms)
-{
-	if (deadline_ms < r->budget.deadline_ms)
-		r->budget.deadline_ms = deadline_ms;
 }
 
 const struct document_selection *search_request_selection(const struct search_request *r)
@@ -154,16 +150,6 @@ void search_request_supply(struct search_request *r, struct arg content)
 		r->consumed = r->hits.count;
 }
 
-bool search_request_lacks_memory(const struct search_request *r)
-{
-	return r->budget.lacks_memory;
-}
-
-bool search_request_is_short(const struct search_request *r)
-{
-	return r->is_short;
-}
-
 static void write_reply(struct search_request *r, struct buf *out)
 {
 	if (is_explained(&r->call))
@@ -174,7 +160,7 @@ static void write_reply(struct search_request *r, struct buf *out)
 		r->ops->finish(r, out);
 }
 
-bool search_request_finish(struct search_request *r, struct buf *out)
+enum search_outcome search_request_finish(struct search_request *r, struct buf *out)
 {
 	BH_ASSERT(search_request_pending(r) == 0);
 	while (hits_left(r) > 0)
@@ -183,13 +169,12 @@ bool search_request_finish(struct search_request *r, struct buf *out)
 	if (search_budget_is_ok(&r->budget))
 		write_reply(r, out);
 	if (search_budget_is_ok(&r->budget))
-		return true;
+		return SEARCH_SUCCEEDED;
 	out->len = start;
 	resp_write_error(out, r->budget.error.text);
-	return false;
-}
-
-bool search_request_has_timed_out(const struct search_request *r)
-{
-	return r->budget.has_timed_out;
+	if (r->budget.has_timed_out)
+		return SEARCH_TIMED_OUT;
+	if (r->is_short)
+		return SEARCH_IS_SHORT;
+	return r->budget.lacks_memory ? SEARCH_LACKS_MEMORY : SEARCH_FAILED;
 }
