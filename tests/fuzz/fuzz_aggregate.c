@@ -75,9 +75,9 @@ static void try_expression(struct arg text)
 	};
 	const size_t count = sizeof(samples) / sizeof(samples[0]);
 	struct expr_value values[EXPR_PROPERTIES_MAX];
-	char error[EXPR_ERROR_MAX] = "";
-	struct expr *e = expr_parse(text, error);
-	BH_ASSERT((e == NULL) == (error[0] != '\0'));
+	struct search_error error = { "" };
+	struct expr *e = expr_parse(text, &error);
+	BH_ASSERT((e == NULL) == (error.text[0] != '\0'));
 	for (size_t first = 0; e != NULL && first < count; first++) {
 		for (uint32_t i = 0; i < expr_property_count(e); i++)
 			values[i] = samples[(first + i) % count];

@@ -90,10 +90,9 @@ static bool build(struct schema *s, struct search_error *error)
 	if (!schema_parse(s, &(struct arguments){ s->words, s->word_count, error }))
 		return false;
 	if (s->filter.ptr) {
-		char reason[EXPR_ERROR_MAX];
-		s->compiled_filter = expr_parse(s->filter, reason);
+		s->compiled_filter = expr_parse(s->filter, error);
 		if (!s->compiled_filter)
-			return search_fail(error, "%s", reason);
+			return false;
 	}
 	return build_selection(s, error);
 }

@@ -10,16 +10,14 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "bulkhead/base/arg.h"
+#include "bulkhead/search/schema/arguments.h"
 
 #define EXPR_TEXT_MAX (1u << 20) /* bytes of an expression */
 #define EXPR_NODES_MAX 16384     /* its operators, operands and calls */
 #define EXPR_DEPTH_MAX 128       /* nesting; a chain such as a + b + c is one level */
 #define EXPR_PROPERTIES_MAX 256  /* different @names */
 
-/* Buffer sizes, terminator included. */
-#define EXPR_ERROR_MAX 256
-#define EXPR_NUMBER_MAX 32
+#define EXPR_NUMBER_MAX 32 /* bytes of a formatted number, terminator included */
 
 enum expr_type {
 	EXPR_MISSING, /* the row lacks the property; only exists() accepts that */
@@ -83,7 +81,7 @@ void expr_heap_fini(struct expr_heap *h);
 struct expr;
 
 /* Parses `text`, of which it keeps a copy. Returns NULL with Redis' message in `error`. */
-struct expr *expr_parse(struct arg text, char error[EXPR_ERROR_MAX]);
+struct expr *expr_parse(struct arg text, struct search_error *error);
 
 /* Frees `e`; NULL is allowed. */
 void expr_destroy(struct expr *e);
@@ -102,7 +100,7 @@ struct arg expr_property(const struct expr *e, uint32_t i);
  * `heap`. Returns false with a message for a missing value, a wrong type or a full heap.
  */
 bool expr_eval(const struct expr *e, const struct expr_value *values, struct expr_heap *heap,
-	       struct expr_value *out, char error[EXPR_ERROR_MAX]);
+	       struct expr_value *out, struct search_error *error);
 
 /* Returns whether `e` evaluates to true without an error: the test of FT.CREATE's FILTER. Here a
  * missing value is false, and so is any comparison with it. */

@@ -47,11 +47,10 @@ static bool parse_load(struct parser *p)
 
 static bool parse_expression(struct parser *p, enum step_kind kind)
 {
-	_Static_assert(sizeof(p->args->error->text) >= EXPR_ERROR_MAX, "the message must fit");
 	struct step *step = add_step(p, kind);
 	if (step == NULL || !arguments_word(p->args, "APPLY/FILTER", &step->alias))
 		return false;
-	step->expr = expr_parse(step->alias, p->args->error->text);
+	step->expr = expr_parse(step->alias, p->args->error);
 	if (step->expr == NULL ||
 	    !search_budget_reserve(&p->request->budget, expr_bytes(step->expr)))
 		return false;

@@ -29,7 +29,7 @@ static bool evaluate(struct pipeline *p, struct stage *s, const struct expr_valu
 	const uint64_t steps =
 		expr_bytes(step->expr) / BYTES_PER_STEP * row_steps(s->inputs, step->input_count);
 	if (search_budget_spend(budget, steps < UINT32_MAX ? (uint32_t)steps : UINT32_MAX) &&
-	    expr_eval(step->expr, s->inputs, &p->heap, ret, budget->error.text))
+	    expr_eval(step->expr, s->inputs, &p->heap, ret, &budget->error))
 		return true;
 	budget->lacks_memory |= p->heap.has_refused;
 	return false;

@@ -18,7 +18,7 @@ struct evaluation {
 	struct expr_heap *heap;
 	uint64_t operand_bytes;
 	bool allows_missing;
-	char *error;
+	struct search_error *error;
 };
 
 static bool evaluate(struct evaluation *ev, const struct expr_node *node, struct expr_value *out);
@@ -28,7 +28,7 @@ static bool calculate(struct evaluation *ev, enum expr_operator op, struct expr_
 {
 	double a, b;
 	if (!expr_to_number(left, &a) || !expr_to_number(right, &b))
-		return expr_fail(ev->error, "Could not convert value to a number");
+		return search_fail(ev->error, "Could not convert value to a number");
 	*left = expr_number(op == OPERATOR_ADD        ? a + b
 			    : op == OPERATOR_SUBTRACT ? a - b
 			    : op == OPERATOR_MULTIPLY ? a * b
@@ -65,8 +65,8 @@ static bool compare(struct evaluation *ev, enum expr_operator op, struct expr_va
 	const bool is_comparable = coerce(left, right) && coerce(right, left);
 	if (!is_comparable && op != OPERATOR_EQUAL && op != OPERATOR_UNEQUAL) {
 		struct arg text = expr_text(left->type == EXPR_NUMBER ? right : left);
-		return expr_fail(ev->error, "Error converting string '%.*s' to number",
-				 WORD_PRINT(text));
+		return search_fail(ev->error, "Error converting string '%.*s' to number",
+				   WORD_PRINT(text));
 	}
 	const int order = expr_order(left, right);
 	*left = expr_number(op == OPERATOR_EQUAL            ? order == 0
@@ -111,7 +111,7 @@ static bool check_types(const struct expr_call *call)
 		const bool is_string = types[i] == 's';
 		if (types[i] != '.' &&
 		    call->args[i].type != (is_string ? EXPR_STRING : EXPR_NUMBER))
-			return expr_fail(
+			return search_fail(
 				call->error,
 				"Invalid type for argument %u in function '%s'. Expected %s", i,
 				call->function->name, is_string ? "string" : "number");
@@ -199,18 +199,18 @@ static bool evaluate(struct evaluation *ev, const struct expr_node *node, struct
 	if (!evaluate_node(ev, node, out))
 		return false;
 	if (out->type == EXPR_MISSING && !ev->allows_missing)
-		return expr_fail(ev->error,
-				 "Could not find the value for a parameter name, consider using "
-				 "EXISTS if applicable for %.*s",
-				 WORD_PRINT(ev->expr->properties[node->property]));
+		return search_fail(ev->error,
+				   "Could not find the value for a parameter name, consider using "
+				   "EXISTS if applicable for %.*s",
+				   WORD_PRINT(ev->expr->properties[node->property]));
 	ev->operand_bytes += expr_value_bytes(out);
 	return ev->operand_bytes <= OPERAND_BYTES_MAX ||
-	       expr_fail(ev->error, "An expression reads at most %d MiB of one row",
-			 OPERAND_BYTES_MAX >> 20);
+	       search_fail(ev->error, "An expression reads at most %d MiB of one row",
+			   OPERAND_BYTES_MAX >> 20);
 }
 
 bool expr_eval(const struct expr *e, const struct expr_value *values, struct expr_heap *heap,
-	       struct expr_value *out, char error[EXPR_ERROR_MAX])
+	       struct expr_value *out, struct search_error *error)
 {
 	struct evaluation ev = { .expr = e, .values = values, .heap = heap, .error = error };
 	struct expr_value result = { 0 };
@@ -224,8 +224,8 @@ bool expr_test(const struct expr *e, const struct expr_value *values)
 {
 	struct expr_heap heap = { .bytes_max = TEST_HEAP_BYTES };
 	struct expr_value result = { 0 };
-	char error[EXPR_ERROR_MAX];
-	struct evaluation ev = { e, values, &heap, .allows_missing = true, .error = error };
+	struct search_error error;
+	struct evaluation ev = { e, values, &heap, .allows_missing = true, .error = &error };
 	bool is_true = evaluate(&ev, e->root, &result) && expr_is_true(&result);
 	expr_heap_fini(&heap);
 	return is_true;

@@ -55,7 +55,7 @@ struct expr_call {
 	const struct expr_value *args;
 	uint32_t count;
 	struct expr_heap *heap;
-	char *error;
+	struct search_error *error;
 	struct expr_value result; /* initially NULL */
 };
 
@@ -75,9 +75,6 @@ struct expr_function {
 extern const struct expr_function expr_math_functions[];
 extern const struct expr_function expr_string_functions[];
 extern const struct expr_function expr_time_functions[];
-
-/* Writes the message, and returns false. */
-bool expr_fail(char *error, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 /* Takes memory from the heap, or sets the error and returns NULL. */
 void *expr_call_take(struct expr_call *call, size_t n);

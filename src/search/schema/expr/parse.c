@@ -48,21 +48,21 @@ struct parser {
 	struct expr *expr;
 	uint8_t *start, *at, *end; /* of a terminated copy, which is unescaped in place */
 	unsigned depth, node_count;
-	char *error;
+	struct search_error *error;
 };
 
 static struct expr_node *parse_chain(struct parser *p, enum level weakest);
 
 static struct expr_node *syntax_error(struct parser *p)
 {
-	expr_fail(p->error, "Syntax error at offset %td near '%.20s'", p->at - p->start, p->at);
+	search_fail(p->error, "Syntax error at offset %td near '%.20s'", p->at - p->start, p->at);
 	return NULL;
 }
 
 static struct expr_node *limit_error(struct parser *p, int limit, const char *unit)
 {
-	expr_fail(p->error, "Syntax error at offset %td: an expression has at most %d %s",
-		  p->at - p->start, limit, unit);
+	search_fail(p->error, "Syntax error at offset %td: an expression has at most %d %s",
+		    p->at - p->start, limit, unit);
 	return NULL;
 }
 
@@ -172,10 +172,11 @@ static bool check_arity(struct parser *p, const struct expr_function *f, uint32_
 	if (count >= f->arguments_min && count <= f->arguments_max)
 		return true;
 	if (f->arguments_min == f->arguments_max)
-		return expr_fail(p->error, "Function '%s' expects %u arguments, but got %u",
-				 f->name, f->arguments_min, count);
-	return expr_fail(p->error, "Function '%s' expects between %u and %u arguments, but got %u",
-			 f->name, f->arguments_min, f->arguments_max, count);
+		return search_fail(p->error, "Function '%s' expects %u arguments, but got %u",
+				   f->name, f->arguments_min, count);
+	return search_fail(p->error,
+			   "Function '%s' expects between %u and %u arguments, but got %u", f->name,
+			   f->arguments_min, f->arguments_max, count);
 }
 
 static struct expr_node *parse_call(struct parser *p, const struct expr_function *f)
@@ -207,8 +208,8 @@ static struct expr_node *parse_symbol(struct parser *p)
 	const struct expr_function *f = is_call ? find_function(name) : NULL;
 	if (f != NULL)
 		return parse_call(p, f);
-	expr_fail(p->error, "Unknown %s '%.*s' at offset %td", is_call ? "function name" : "symbol",
-		  WORD_PRINT(name), name.ptr - p->start);
+	search_fail(p->error, "Unknown %s '%.*s' at offset %td",
+		    is_call ? "function name" : "symbol", WORD_PRINT(name), name.ptr - p->start);
 	return NULL;
 }
 
@@ -263,10 +264,10 @@ static struct expr_node *parse_chain(struct parser *p, enum level weakest)
 	return add_node(p, (struct expr_node){ .kind = NODE_CHAIN, .child = first });
 }
 
-struct expr *expr_parse(struct arg text, char error[EXPR_ERROR_MAX])
+struct expr *expr_parse(struct arg text, struct search_error *error)
 {
 	if (text.len > EXPR_TEXT_MAX) {
-		expr_fail(error, "An expression has at most %u bytes", EXPR_TEXT_MAX);
+		search_fail(error, "An expression has at most %u bytes", EXPR_TEXT_MAX);
 		return NULL;
 	}
 	struct expr *e = mem_calloc(1, sizeof(*e));

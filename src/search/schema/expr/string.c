@@ -57,12 +57,12 @@ static bool format_into(struct expr_call *call, uint8_t *to, size_t *len)
 	for (uint32_t i = 0, next = 1; i < format.len; i++) {
 		struct arg piece = { format.ptr + i, 1 };
 		if (*piece.ptr == '%' && ++i == format.len)
-			return expr_fail(call->error, "Bad format string!");
+			return search_fail(call->error, "Bad format string!");
 		if (*piece.ptr == '%' && format.ptr[i] != '%') {
 			if (next == call->count)
-				return expr_fail(call->error, "Not enough arguments for format");
+				return search_fail(call->error, "Not enough arguments for format");
 			if (format.ptr[i] != 's')
-				return expr_fail(call->error, "Unknown format specifier passed");
+				return search_fail(call->error, "Unknown format specifier passed");
 			const struct expr_value *v = &call->args[next++];
 			piece = v->type == EXPR_NULL ? word_of("(null)") : to_text(v, digits);
 		}
@@ -124,8 +124,8 @@ static bool run_to_number(struct expr_call *call)
 {
 	call->result = expr_number(0);
 	return expr_to_number(call->args, &call->result.number) ||
-	       expr_fail(call->error, "to_number: cannot convert string '%.*s'",
-			 WORD_PRINT(expr_text(call->args)));
+	       search_fail(call->error, "to_number: cannot convert string '%.*s'",
+			   WORD_PRINT(expr_text(call->args)));
 }
 
 static bool run_to_str(struct expr_call *call)

@@ -163,7 +163,7 @@ static bool run_parsetime(struct expr_call *call)
 	    !terminate(format, expr_text(call->args + 1)))
 		return true;
 	if (find_seconds(format, &len) != NULL)
-		return expr_fail(call->error, "parsetime does not support %%s; use to_number");
+		return search_fail(call->error, "parsetime does not support %%s; use to_number");
 	if (strptime(text, format, &tm) == NULL || tm.tm_mon < 0 || tm.tm_mon > 11)
 		return true;
 	const int64_t day = first_day(tm.tm_year + TM_YEAR_BASE, tm.tm_mon) + tm.tm_mday - 1;

@@ -2,7 +2,6 @@
 #include "expr-local.h"
 
 #include <math.h>
-#include <stdarg.h>
 #include <stdio.h>
 
 #include "bulkhead/base/mem.h"
@@ -18,15 +17,6 @@ struct expr_block {
 	size_t size, used;
 	uint8_t bytes[];
 };
-
-bool expr_fail(char *error, const char *format, ...)
-{
-	va_list args;
-	va_start(args, format);
-	vsnprintf(error, EXPR_ERROR_MAX, format, args);
-	va_end(args);
-	return false;
-}
 
 struct arg expr_text(const struct expr_value *v)
 {
@@ -132,7 +122,7 @@ void *expr_call_take(struct expr_call *call, size_t n)
 {
 	void *p = expr_heap_take(call->heap, n);
 	if (p == NULL)
-		expr_fail(call->error, "Function '%s' exceeds the memory limit of expressions",
-			  call->function->name);
+		search_fail(call->error, "Function '%s' exceeds the memory limit of expressions",
+			    call->function->name);
 	return p;
 }
