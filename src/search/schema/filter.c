@@ -2,7 +2,7 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/json/number.h"
 #include "bulkhead/json/print.h"
-#include "bulkhead/search/schema/expr.h"
+#include "bulkhead/search/schema/values.h"
 #include "schema-local.h"
 
 static struct expr_value from_json(struct json_value v, struct buf *decoded)
@@ -23,6 +23,18 @@ static struct expr_value from_json(struct json_value v, struct buf *decoded)
 	}
 }
 
+struct expr_value schema_expr_value(const struct schema *s, const struct schema_field *field,
+				    struct arg bytes, struct buf *decoded)
+{
+	if (s->is_json)
+		return from_json(json_text((const char *)bytes.ptr, bytes.len), decoded);
+	struct expr_value value = expr_string(bytes.ptr, bytes.len);
+	double number;
+	if (field && field->type == SCHEMA_NUMERIC && expr_to_number(&value, &number))
+		return expr_number(number);
+	return value;
+}
+
 static struct expr_value read_property(const struct schema *s, struct arg property, struct arg key,
 				       struct arg document, struct buf *decoded)
 {
@@ -32,13 +44,7 @@ static struct expr_value read_property(const struct schema *s, struct arg proper
 	struct arg bytes;
 	if (!document_find(document, field ? field->path : property, &bytes))
 		return (struct expr_value){ .type = EXPR_MISSING };
-	if (s->is_json)
-		return from_json(json_text((const char *)bytes.ptr, bytes.len), decoded);
-	struct expr_value value = expr_string(bytes.ptr, bytes.len);
-	double number;
-	if (field && field->type == SCHEMA_NUMERIC && expr_to_number(&value, &number))
-		return expr_number(number);
-	return value;
+	return schema_expr_value(s, field, bytes, decoded);
 }
 
 bool schema_admits(const struct schema *s, struct arg key, struct arg document)

@@ -3,6 +3,7 @@
 #define BULKHEAD_SEARCH_SCHEMA_VALUES_H
 
 #include "bulkhead/search/schema/definition.h"
+#include "bulkhead/search/schema/expr.h"
 
 #define SCHEMA_LATITUDE_MAX 85.05112878
 
@@ -33,6 +34,12 @@ void schema_values_fini(struct schema_values *v);
 bool schema_values_read(struct schema_values *v, const struct schema *s,
 			const struct schema_field *field, struct arg document,
 			struct search_error *error);
+
+/* Returns an item's value as expressions see it. Of a hash, a NUMERIC field is a number and any
+ * other a string. Of JSON, booleans are 0 and 1, and arrays and objects stay text, as in Redis. A
+ * JSON string lies in `decoded`, which must be empty. `field` may be NULL. */
+struct expr_value schema_expr_value(const struct schema *s, const struct schema_field *field,
+				    struct arg bytes, struct buf *decoded);
 
 /* Sets parts[i] to the items of s->selection.names[i], which may be none. */
 void schema_split(const struct schema *s, struct arg document, struct arg *parts);

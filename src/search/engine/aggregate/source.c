@@ -1,11 +1,9 @@
-/* Turns a hit into a row. Of a hash, a NUMERIC field is a number and any other a string. Of JSON,
- * booleans are 0 and 1, and arrays and objects stay text, as in Redis. */
+/* Turns a hit into a row. */
 #include "aggregate/pipeline.h"
 
 #include <math.h>
 
-#include "bulkhead/json/number.h"
-#include "bulkhead/json/print.h"
+#include "bulkhead/search/schema/values.h"
 #include "text/fold.h"
 
 static void *take(struct pipeline *p, size_t bytes)
@@ -28,32 +26,13 @@ static struct expr_value keep_scratch(struct pipeline *p)
 			    : expr_string("", 0);
 }
 
-static struct expr_value from_json(struct pipeline *p, struct json_value json)
-{
-	switch (json_kind(json)) {
-	case JSON_KIND_NULL:
-		return (struct expr_value){ .type = EXPR_NULL };
-	case JSON_KIND_BOOLEAN:
-		return expr_number(json.text[0] == 't');
-	case JSON_KIND_NUMBER:
-		return expr_number(json_number_read(json).real);
-	case JSON_KIND_STRING:
-		json_decode_string(&p->scratch, json);
-		return keep_scratch(p);
-	default:
-		return expr_string(json.text, json.len);
-	}
-}
-
 static struct expr_value from_field(struct pipeline *p, const struct column *c, struct arg bytes)
 {
-	const struct schema_field *field = c->source.field;
-	struct expr_value v = expr_string(bytes.ptr, bytes.len);
-	double number;
-	if (p->request->schema->is_json)
-		v = from_json(p, json_text((const char *)bytes.ptr, bytes.len));
-	else if (field != NULL && field->type == SCHEMA_NUMERIC && expr_to_number(&v, &number))
-		v = expr_number(number);
+	const struct schema *s = p->request->schema;
+	struct expr_value v = schema_expr_value(s, c->source.field, bytes, &p->scratch);
+
+	if (s->is_json && bytes.ptr[0] == '"')
+		v = keep_scratch(p);
 	if (!c->is_folded || v.type != EXPR_STRING)
 		return v;
 	text_fold((struct arg){ v.ptr, v.len }, &p->scratch);

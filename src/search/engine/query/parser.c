@@ -5,44 +5,18 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/param.h>
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/num.h"
 #include "text/fold.h"
 
-enum { BLOCK_BYTES = 1000 }; /* small enough for malloc()'s per-thread cache */
-
-struct query_block {
-	struct query_block *next;
-	size_t free_bytes;
-	char bytes[];
-};
-
 struct query_parameter {
 	struct arg name, value;
 };
 
-static void *allocate(struct query_parser *p, size_t size)
-{
-	struct query_block *block = p->query.blocks;
-	size = roundup(size, _Alignof(struct query_node));
-	if (!block || block->free_bytes < size) {
-		block = mem_alloc(sizeof(*block) + MAX(size, BLOCK_BYTES));
-		block->free_bytes = MAX(size, BLOCK_BYTES);
-		block->next = p->query.blocks;
-		p->query.blocks = block;
-	}
-	block->free_bytes -= size;
-	return block->bytes + block->free_bytes;
-}
-
 void query_fini(struct query *query)
 {
-	for (struct query_block *block = query->blocks, *next; block; block = next) {
-		next = block->next;
-		mem_free(block);
-	}
+	expr_heap_fini(&query->heap);
 	*query = (struct query){ 0 };
 }
 
@@ -56,7 +30,7 @@ static void sort_parameters(struct query_parser *p)
 {
 	const struct arg *given = p->options->params;
 	size_t count = p->options->param_count;
-	p->parameters = allocate(p, count * sizeof(*p->parameters));
+	p->parameters = mem_alloc(count * sizeof(*p->parameters));
 	for (size_t i = 0; i < count; i++)
 		p->parameters[i] = (struct query_parameter){ given[2 * i], given[2 * i + 1] };
 	qsort(p->parameters, count, sizeof(*p->parameters), compare_parameters);
@@ -81,6 +55,7 @@ static void count_bytes(struct query_parser *p, uint32_t bytes)
 
 void parser_init(struct query_parser *p)
 {
+	p->query.heap.bytes_max = SIZE_MAX;
 	p->token.text = p->last_word = word_of("");
 	count_bytes(p, p->text.len);
 	sort_parameters(p);
@@ -89,6 +64,7 @@ void parser_init(struct query_parser *p)
 
 void parser_fini(struct query_parser *p)
 {
+	mem_free(p->parameters);
 	stop_words_fini(&p->stop_words);
 	buf_free(&p->unescaped);
 	buf_free(&p->folded);
@@ -246,7 +222,8 @@ struct arg parser_keep(struct query_parser *p, struct arg text)
 {
 	if (text.len == 0)
 		return word_of("");
-	return (struct arg){ memcpy(allocate(p, text.len), text.ptr, text.len), text.len };
+	void *copy = expr_heap_take(&p->query.heap, text.len);
+	return (struct arg){ memcpy(copy, text.ptr, text.len), text.len };
 }
 
 struct text_pattern parser_pattern(struct query_parser *p, const struct query_token *token,
@@ -288,7 +265,8 @@ struct query_node *parser_node(struct query_parser *p, enum query_kind kind)
 {
 	if (++p->node_count > QUERY_NODES_MAX)
 		exceed_limit(p, QUERY_NODES_MAX, "terms and operators");
-	struct query_node *node = memset(allocate(p, sizeof(*node)), 0, sizeof(*node));
+	struct query_node *node = expr_heap_take(&p->query.heap, sizeof(*node));
+	memset(node, 0, sizeof(*node));
 	node->kind = kind;
 	node->weight = 1;
 	if (kind == QUERY_AND)

@@ -13,6 +13,7 @@
 #include <stdint.h>
 
 #include "bulkhead/search/schema/definition.h"
+#include "bulkhead/search/schema/expr.h"
 #include "text/fields.h"
 #include "text/pattern.h"
 
@@ -104,7 +105,7 @@ struct query_options {
 
 struct query {
 	struct query_node *root;
-	struct query_block *blocks; /* the memory of nodes and strings */
+	struct expr_heap heap; /* the memory of nodes and strings */
 };
 
 /*
