@@ -27,6 +27,14 @@ bool word_is(struct arg word, const char *keyword)
 	       strncasecmp((const char *)word.ptr, keyword, word.len) == 0;
 }
 
+int word_find(const char *const *keywords, struct arg word)
+{
+	for (int i = 0; keywords[i]; i++)
+		if (word_is(word, keywords[i]))
+			return i;
+	return -1;
+}
+
 int word_compare(struct arg a, struct arg b)
 {
 	uint32_t common = a.len < b.len ? a.len : b.len;

@@ -46,24 +46,15 @@ static const uint8_t element_bytes[] = {
 	[SCHEMA_BFLOAT16] = 2, [SCHEMA_INT8] = 1,    [SCHEMA_UINT8] = 1,
 };
 
-/* Returns the word's position in the list, or -1. */
-static int find_keyword(const char *const *keywords, struct arg word)
-{
-	for (int i = 0; keywords[i]; i++)
-		if (word_is(word, keywords[i]))
-			return i;
-	return -1;
-}
-
 const char *schema_language(struct arg name)
 {
-	int i = find_keyword(languages, name);
+	int i = word_find(languages, name);
 	return i < 0 ? NULL : languages[i];
 }
 
 static bool check_supported(struct arg word, struct search_error *error)
 {
-	return find_keyword(unsupported, word) < 0 ||
+	return word_find(unsupported, word) < 0 ||
 	       search_fail(error, "Unsupported argument `%.*s`", WORD_PRINT(word));
 }
 
@@ -81,7 +72,7 @@ static bool read_keyword(struct arguments *a, const char *option, const char *co
 	struct arg word;
 	if (!arguments_word(a, option, &word) || !check_supported(word, a->error))
 		return false;
-	int i = find_keyword(keywords, word);
+	int i = word_find(keywords, word);
 	if (i < 0)
 		return search_fail(a->error, "Bad arguments for %s: Unknown argument", option);
 	*ret = i;
@@ -153,7 +144,7 @@ static bool read_vector(struct schema_vector *v, struct arguments *a)
 
 static bool is_type_at(const struct arguments *a, uint32_t ahead)
 {
-	return ahead < a->left && find_keyword(schema_type_names, a->next[ahead]) >= 0;
+	return ahead < a->left && word_find(schema_type_names, a->next[ahead]) >= 0;
 }
 
 static bool read_separator(struct schema_field *f, struct arguments *a)
@@ -172,7 +163,7 @@ static bool read_separator(struct schema_field *f, struct arguments *a)
 static bool read_field_options(struct schema_field *f, struct arguments *a)
 {
 	while (a->left > 0 && !(is_type_at(a, 3) && word_is(a->next[1], "AS"))) {
-		int flag = find_keyword(schema_flag_names, *a->next);
+		int flag = word_find(schema_flag_names, *a->next);
 		if (flag >= 0 && allowed_flags[f->type] >> flag & 1) {
 			arguments_accept(a, schema_flag_names[flag]);
 			f->flags |= 1u << flag;
@@ -205,7 +196,7 @@ static bool read_field(const struct schema *s, struct schema_field *f, struct ar
 	if (!arguments_word(a, "SCHEMA", &word))
 		return search_fail(a->error, "Field `%.*s` does not have a type",
 				   WORD_PRINT(f->name));
-	int type = find_keyword(schema_type_names, word);
+	int type = word_find(schema_type_names, word);
 	if (type < 0)
 		return check_supported(word, a->error) &&
 		       search_fail(a->error, "Invalid field type for field `%.*s`",
@@ -241,7 +232,7 @@ bool schema_parse_fields(struct schema *s, struct arguments *a)
 					  .separator = s->is_json ? 0 : ',' };
 		if (!read_field(s, &f, a))
 			return false;
-		if (f.type == SCHEMA_TEXT && !(f.flags & SCHEMA_NOINDEX))
+		if (schema_has_words(&f))
 			f.text_number = s->text_field_count++;
 		if (s->text_field_count > SCHEMA_TEXT_FIELDS_MAX)
 			return search_fail(a->error, "Schema is limited to %d TEXT fields",
@@ -268,7 +259,7 @@ static bool read_list(struct arguments *a, const char *option, uint32_t max,
 static bool read_option(struct schema *s, struct arguments *a)
 {
 	struct arg word = *a->next;
-	int option = find_keyword(schema_option_names, word);
+	int option = word_find(schema_option_names, word);
 	if (option >= 0) {
 		s->options |= 1u << option;
 		return arguments_accept(a, schema_option_names[option]);

@@ -42,6 +42,8 @@ static inline bool word_starts_with(struct arg word, struct arg prefix)
 
 /* Compares without regard to case. */
 bool word_is(struct arg word, const char *keyword);
+/* Likewise returns its position in a list that ends with NULL, or -1. */
+int word_find(const char *const *keywords, struct arg word);
 /* Compares like memcmp(); a prefix comes first. */
 int word_compare(struct arg a, struct arg b);
 /* Copies the array and its bytes into one block for mem_free(). Each word gets a terminator. */

@@ -87,6 +87,12 @@ struct schema_field {
 	struct schema_vector vector;
 };
 
+/* Returns true if the field is in the text index, and so has a text_number. */
+static inline bool schema_has_words(const struct schema_field *f)
+{
+	return f->type == SCHEMA_TEXT && !(f->flags & SCHEMA_NOINDEX);
+}
+
 struct schema {
 	struct arg name;
 	bool is_json;

@@ -14,6 +14,7 @@
 
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
+#include "bulkhead/base/num.h"
 #include "reader/reader-local.h"
 #include "sorted.h"
 
@@ -416,16 +417,10 @@ void reader_apply_catalog(struct changes_reader *r, struct worker_link *l, struc
 
 /* ---- new definitions alone: the result of a whole catalog, without visiting the others ---- */
 
-static int compare_numbers(const void *a, const void *b)
-{
-	const uint64_t *x = a, *y = b;
-	return (*x > *y) - (*x < *y);
-}
-
 static void note_if_listed(const struct worker_link *l, struct followed *f)
 {
 	if (l->catalog.len > 0 && bsearch(&f->id, l->catalog.data, l->catalog.len / sizeof(f->id),
-					  sizeof(f->id), compare_numbers) != NULL) {
+					  sizeof(f->id), num_compare_u64) != NULL) {
 		f->known |= 1ull << l->shard;
 		f->noted |= 1ull << l->shard;
 	}
@@ -460,7 +455,7 @@ void reader_apply_added(struct changes_reader *r, struct worker_link *l, struct 
 		const size_t count = l->catalog.len / sizeof(id);
 		struct followed *f = find_id(r, id);
 		wire_put_u64(&l->catalog, id);
-		sorted_extend(l->catalog.data, count, count + 1, sizeof(id), compare_numbers);
+		sorted_extend(l->catalog.data, count, count + 1, sizeof(id), num_compare_u64);
 		if (f != NULL)
 			note_if_listed(l, f);
 		else if (l->shard != 0)

@@ -52,8 +52,7 @@ static int compare_prefixes(const void *a, const void *b)
  * sort after the key, those include all its prefixes. */
 static const struct prefix *longest_prefix(const struct prefix *p, struct arg key)
 {
-	while (p != NULL && (p->text.len > key.len ||
-			     !word_equals(p->text, (struct arg){ key.ptr, p->text.len })))
+	while (p != NULL && !word_starts_with(key, p->text))
 		p = p->parent;
 	return p;
 }

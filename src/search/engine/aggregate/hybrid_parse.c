@@ -112,9 +112,9 @@ static bool read_range(struct query_vector *v, struct arguments *a)
 static bool read_policy(struct query_vector *v, struct arguments *a)
 {
 	if (arguments_accept(a, "ADHOC"))
-		v->policy = QUERY_POLICY_ADHOC_BF;
+		v->policy = VECTOR_POLICY_EXACT;
 	else if (arguments_accept(a, "BATCHES"))
-		v->policy = QUERY_POLICY_BATCHES;
+		v->policy = VECTOR_POLICY_GRAPH;
 	else
 		return search_fail(a->error, "POLICY must be ADHOC or BATCHES");
 	return true;

@@ -215,16 +215,8 @@ bool plan_parse(struct plan *plan, struct search_request *r, struct arguments *a
 	return true;
 }
 
-static bool is_hybrid_clause(struct arg word)
-{
-	static const char *const keywords[] = { "LOAD",  "APPLY",  "FILTER",  "GROUPBY", "SORTBY",
-						"LIMIT", "PARAMS", "TIMEOUT", "FORMAT" };
-	for (size_t i = 0; i < sizeof(keywords) / sizeof(*keywords); i++) {
-		if (word_is(word, keywords[i]))
-			return true;
-	}
-	return false;
-}
+static const char *const hybrid_clauses[] = { "LOAD",  "APPLY",  "FILTER",  "GROUPBY", "SORTBY",
+					      "LIMIT", "PARAMS", "TIMEOUT", "FORMAT",  NULL };
 
 /* Adds the defaults. The hits come best first, so a LIMIT alone sorts them by score. */
 static bool complete_hybrid(struct parser *p, bool shows_score, bool is_sorted)
@@ -258,7 +250,7 @@ bool plan_parse_hybrid(struct plan *plan, struct search_request *r, struct argum
 	while (is_good && args->left > 0) {
 		if (arguments_accept(args, "NOSORT"))
 			is_sorted = false;
-		else if (is_hybrid_clause(*args->next))
+		else if (word_find(hybrid_clauses, *args->next) >= 0)
 			is_good = parse_clause(&p);
 		else
 			return search_fail(args->error, "Unsupported argument `%.*s` in FT.HYBRID",

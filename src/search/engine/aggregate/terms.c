@@ -35,8 +35,7 @@ static void find_in_fields(struct term_finder *f, const struct query_text *term,
 	struct schema_values values = { 0 };
 	for (const struct schema_field *field = s->fields; field < s->fields + s->field_count;
 	     field++) {
-		if (field->type != SCHEMA_TEXT || (field->flags & SCHEMA_NOINDEX) ||
-		    !text_fields_has(&term->fields, field->text_number))
+		if (!schema_has_words(field) || !text_fields_has(&term->fields, field->text_number))
 			continue;
 		const bool is_stemmed = term->pattern.kind == TEXT_EXACT && !term->is_verbatim &&
 					!(field->flags & SCHEMA_NOSTEM);

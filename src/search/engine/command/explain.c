@@ -96,8 +96,7 @@ static bool print_fields(struct printer *p, struct text_fields fields)
 	if (text_fields_are_equal(fields, TEXT_FIELDS_ALL))
 		return true;
 	for (const struct schema_field *f = s->fields; f < s->fields + s->field_count; f++) {
-		if (f->type != SCHEMA_TEXT || (f->flags & SCHEMA_NOINDEX) ||
-		    !text_fields_has(&fields, f->text_number))
+		if (!schema_has_words(f) || !text_fields_has(&fields, f->text_number))
 			continue;
 		print_between(p, before, f->name, "");
 		before = "|";
@@ -171,9 +170,9 @@ static void print_vector(struct printer *p, const struct query_node *node)
 		buf_printf(&p->text, ", EF_RUNTIME = %u", v->ef_runtime);
 	if (v->epsilon > 0)
 		buf_printf(&p->text, ", epsilon = %g", v->epsilon);
-	if (v->policy != QUERY_POLICY_AUTO)
+	if (v->policy != VECTOR_POLICY_AUTO)
 		buf_printf(&p->text, ", HYBRID_POLICY = %s",
-			   v->policy == QUERY_POLICY_BATCHES ? "BATCHES" : "ADHOC_BF");
+			   v->policy == VECTOR_POLICY_GRAPH ? "BATCHES" : "ADHOC_BF");
 	if (v->alias.len > 0)
 		print_between(p, ", yields distance as `", v->alias, "`");
 	buf_append_str(&p->text, "}");

@@ -35,8 +35,7 @@ uint32_t search_request_field_count(const struct search_request *r)
 {
 	for (uint32_t count = r->schema->field_count; count > r->field_count; count--) {
 		const struct schema_field *f = &r->schema->fields[count - 1];
-		if (f->type == SCHEMA_TEXT && !(f->flags & SCHEMA_NOINDEX) &&
-		    text_fields_has(&r->word_fields, f->text_number))
+		if (schema_has_words(f) && text_fields_has(&r->word_fields, f->text_number))
 			return count;
 	}
 	return r->field_count;

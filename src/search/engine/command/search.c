@@ -62,15 +62,9 @@ static bool read_circle(struct arguments *a, struct query_circle *c)
 	    !arguments_double(a, "<radius>", DBL_MIN, FLT_MAX, &c->radius_m) ||
 	    !arguments_word(a, "GEOFILTER", &unit))
 		return false;
-	if (word_is(unit, "km"))
-		c->radius_m *= 1000;
-	else if (word_is(unit, "mi"))
-		c->radius_m *= 1609.34;
-	else if (word_is(unit, "ft"))
-		c->radius_m *= 0.3048;
-	else if (!word_is(unit, "m"))
-		return search_fail(a->error, "Unknown distance unit %.*s", WORD_PRINT(unit));
-	return true;
+	const double metres = query_unit_metres(unit);
+	c->radius_m *= metres;
+	return metres > 0 || search_fail(a->error, "Unknown distance unit %.*s", WORD_PRINT(unit));
 }
 
 static bool read_filter(struct search_request *r, struct arguments *a, enum schema_type type)

@@ -40,7 +40,7 @@ static bool is_broad(struct vector_search *s, const struct query_node *node)
 {
 	const struct search_index *index = s->e->index;
 	if (index->schema->fields[node->field].vector.algorithm != SCHEMA_HNSW ||
-	    node->vector.policy == QUERY_POLICY_ADHOC_BF || !s->filter->has_random_access ||
+	    node->vector.policy == VECTOR_POLICY_EXACT || !s->filter->has_random_access ||
 	    s->filter->estimate < BROAD_MATCHES_MIN)
 		return false;
 	uint32_t passed = 0;
@@ -61,16 +61,11 @@ static void list_matches(struct vector_search *s, struct buf *ids)
 
 static struct vector_result run(struct vector_search *s, const struct query_node *node)
 {
-	static const enum vector_policy policies[] = {
-		[QUERY_POLICY_AUTO] = VECTOR_POLICY_AUTO,
-		[QUERY_POLICY_ADHOC_BF] = VECTOR_POLICY_EXACT,
-		[QUERY_POLICY_BATCHES] = VECTOR_POLICY_GRAPH,
-	};
 	const struct query_vector *v = &node->vector;
 	struct vector_query query = { .vector = v->blob.ptr,
 				      .ef = v->ef_runtime,
 				      .epsilon = v->epsilon,
-				      .policy = policies[v->policy],
+				      .policy = v->policy,
 				      .compare = compare_keys,
 				      .should_stop = should_stop,
 				      .arg = s };

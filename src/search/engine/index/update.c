@@ -88,11 +88,6 @@ static bool has_field(const struct version *v, const struct schema_field *f)
 	return v->record && f->number < v->record->field_count;
 }
 
-static bool has_words(const struct schema_field *f)
-{
-	return f->type == SCHEMA_TEXT && !(f->flags & SCHEMA_NOINDEX);
-}
-
 static void version_open(struct version *v, const struct schema *s, const struct record *record)
 {
 	v->record = record && record->state == RECORD_INDEXED ? record : NULL;
@@ -111,11 +106,11 @@ static void find_changes(struct update *u, const struct schema *s, const struct 
 		u->is_changed[i] =
 			!has_field(&u->before, f) || !has_field(&u->after, f) ||
 			!word_equals(u->before.parts[f->source], u->after.parts[f->source]);
-		u->is_text_changed |= u->is_changed[i] && has_words(f);
+		u->is_text_changed |= u->is_changed[i] && schema_has_words(f);
 	}
 	/* The text index takes all TEXT fields of a document together. */
 	for (uint32_t i = 0; u->is_text_changed && i < s->field_count; i++)
-		u->is_changed[i] |= has_words(&s->fields[i]);
+		u->is_changed[i] |= schema_has_words(&s->fields[i]);
 }
 
 /* Decodes the changed fields. Returns the first that does not fit, or NULL. */
@@ -134,7 +129,8 @@ static const struct schema_field *decode(struct update *u, struct version *v,
 		struct value_offset *end = &v->offsets[i + 1];
 		const struct arg *strings = schema_strings(&v->values, &end->strings);
 		schema_numbers(&v->values, &end->numbers);
-		for (size_t k = v->offsets[i].strings; has_words(f) && k < end->strings; k++) {
+		for (size_t k = v->offsets[i].strings; schema_has_words(f) && k < end->strings;
+		     k++) {
 			struct text_value text = { strings[k], f->text_number };
 			buf_append(&v->texts, &text, sizeof(text));
 		}

@@ -53,15 +53,14 @@ bool parser_set_vector_option(struct query_parser *p, struct query_node *node, s
 		set_count(p, value, UINT32_MAX, &v->batch_size);
 	} else if (word_is(name, "HYBRID_POLICY")) {
 		require(p, node->child_count > 0, NOT_HYBRID);
-		require(p, v->policy == QUERY_POLICY_AUTO, SPECIFIED_TWICE);
+		require(p, v->policy == VECTOR_POLICY_AUTO, SPECIFIED_TWICE);
 		require(p, word_is(value, "BATCHES") || word_is(value, "ADHOC_BF"),
 			"invalid hybrid policy was given");
-		v->policy =
-			word_is(value, "BATCHES") ? QUERY_POLICY_BATCHES : QUERY_POLICY_ADHOC_BF;
+		v->policy = word_is(value, "BATCHES") ? VECTOR_POLICY_GRAPH : VECTOR_POLICY_EXACT;
 	} else {
 		return false;
 	}
-	if (v->policy == QUERY_POLICY_ADHOC_BF) {
+	if (v->policy == VECTOR_POLICY_EXACT) {
 		require(p, v->batch_size == 0, "'batch size' is irrelevant for 'ADHOC_BF' policy");
 		require(p, v->ef_runtime == 0, "'EF_RUNTIME' is irrelevant for 'ADHOC_BF' policy");
 	}

@@ -52,27 +52,23 @@ static struct query_node *range_node(struct query_parser *p, const struct query_
 	return node;
 }
 
-/* Returns the metres of a unit. */
-static double parse_unit(struct query_parser *p)
+double query_unit_metres(struct arg name)
 {
-	static const struct {
-		const char *name;
-		double metres;
-	} units[] = { { "m", 1 }, { "km", 1000 }, { "mi", 1609.34 }, { "ft", 0.3048 } };
-	struct query_token token = parser_expect_value(p);
-	struct arg name = parser_value(p, &token);
-	for (size_t i = 0; i < sizeof(units) / sizeof(*units); i++)
-		if (word_is(name, units[i].name))
-			return units[i].metres;
-	parser_fail_at(p, &token, "Syntax error: Invalid GeoFilter unit");
-	return 1;
+	static const char *const names[] = { "m", "km", "mi", "ft", NULL };
+	static const double metres[] = { 1, 1000, 1609.34, 0.3048 };
+	const int i = word_find(names, name);
+	return i < 0 ? 0 : metres[i];
 }
 
 static struct query_node *parse_circle(struct query_parser *p, const struct query_token *name,
 				       double longitude, double latitude)
 {
 	double radius = parser_number(p, NULL);
-	radius *= parse_unit(p);
+	struct query_token unit = parser_expect_value(p);
+	const double metres = query_unit_metres(parser_value(p, &unit));
+	if (metres == 0)
+		parser_fail_at(p, &unit, "Syntax error: Invalid GeoFilter unit");
+	radius *= metres;
 	struct query_node *node =
 		parser_field_node(p, QUERY_GEO, parser_typed_field(p, name, SCHEMA_GEO));
 	if (fabs(longitude) > 180 || fabs(latitude) > 90)

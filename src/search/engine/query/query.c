@@ -75,7 +75,7 @@ static int strength(const struct query_parser *p)
 
 static void add_text_field(struct text_fields *set, const struct schema_field *field)
 {
-	if (field && field->type == SCHEMA_TEXT && !(field->flags & SCHEMA_NOINDEX))
+	if (field && schema_has_words(field))
 		text_fields_add(set, field->text_number);
 }
 

@@ -14,6 +14,7 @@
 
 #include "bulkhead/search/schema/definition.h"
 #include "bulkhead/search/schema/expr.h"
+#include "bulkhead/search/vector/index.h"
 #include "text/fields.h"
 #include "text/pattern.h"
 
@@ -60,8 +61,6 @@ struct query_circle {
 	double longitude, latitude, radius_m;
 };
 
-enum query_policy { QUERY_POLICY_AUTO, QUERY_POLICY_ADHOC_BF, QUERY_POLICY_BATCHES };
-
 struct query_vector {
 	struct arg blob;  /* has the field's size; may be unaligned */
 	struct arg alias; /* of the distance; KNN always has one, a range may have none (len 0) */
@@ -71,7 +70,7 @@ struct query_vector {
 	double epsilon;      /* 0: the field's */
 	uint32_t ef_runtime; /* 0: the field's */
 	uint32_t batch_size; /* 0: not given */
-	enum query_policy policy;
+	enum vector_policy policy;
 };
 
 struct query_node {
@@ -119,6 +118,9 @@ bool query_parse(const struct schema *schema, const struct query_options *option
 bool query_has_words(const struct query_node *node);
 /* Likewise for a KNN or a vector range. */
 bool query_has_vectors(const struct query_node *node);
+
+/* Returns the metres of a unit of distance, or 0 if it is unknown. */
+double query_unit_metres(struct arg name);
 
 /* Frees the tree. A zeroed query is allowed. */
 void query_fini(struct query *query);

@@ -14,8 +14,7 @@ static bool indexes_empty_text(const struct query_parser *p)
 {
 	for (uint32_t i = 0; i < p->schema->field_count; i++) {
 		const struct schema_field *field = &p->schema->fields[i];
-		if (field->type == SCHEMA_TEXT &&
-		    (field->flags & (SCHEMA_INDEXEMPTY | SCHEMA_NOINDEX)) == SCHEMA_INDEXEMPTY &&
+		if (schema_has_words(field) && (field->flags & SCHEMA_INDEXEMPTY) &&
 		    text_fields_has(&p->fields, field->text_number))
 			return true;
 	}

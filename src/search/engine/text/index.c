@@ -60,7 +60,7 @@ void text_index_extend(struct text_index *index, const struct schema *schema)
 {
 	for (uint32_t i = 0; i < schema->field_count; i++) {
 		const struct schema_field *field = &schema->fields[i];
-		if (field->type != SCHEMA_TEXT || field->flags & SCHEMA_NOINDEX)
+		if (!schema_has_words(field))
 			continue;
 		uint32_t number = field->text_number;
 		double weight = fmin(fmax(field->weight, 0), WEIGHT_MAX);

@@ -23,14 +23,12 @@ bool text_scorer_parse(struct arg name, enum text_scorer *ret)
 		[TEXT_DISMAX] = "DISMAX",
 		[TEXT_DOCSCORE] = "DOCSCORE",
 		[TEXT_HAMMING] = "HAMMING",
+		NULL,
 	};
-	for (size_t i = 0; i < sizeof(names) / sizeof(*names); i++) {
-		if (word_is(name, names[i])) {
-			*ret = (enum text_scorer)i;
-			return true;
-		}
-	}
-	return false;
+	const int i = word_find(names, name);
+	if (i >= 0)
+		*ret = (enum text_scorer)i;
+	return i >= 0;
 }
 
 static bool is_okapi(const struct text_search *s)

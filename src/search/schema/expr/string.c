@@ -141,8 +141,7 @@ static bool run_to_str(struct expr_call *call)
 static bool run_startswith(struct expr_call *call)
 {
 	const struct arg text = expr_text(&call->args[0]), prefix = expr_text(&call->args[1]);
-	call->result = expr_number(prefix.len <= text.len &&
-				   memcmp(text.ptr, prefix.ptr, prefix.len) == 0);
+	call->result = expr_number(word_starts_with(text, prefix));
 	return true;
 }
 
