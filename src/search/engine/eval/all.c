@@ -49,12 +49,11 @@ static void add_positions(struct iterator *it, struct positions *out)
 		a->child->ops->positions(a->child, out);
 }
 
-static void destroy(struct iterator *it)
+static void fini(struct iterator *it)
 {
 	struct all *a = (struct all *)it;
 	if (a->child)
 		iterator_destroy(a->child);
-	mem_free(a);
 }
 
 struct iterator *evaluate_all(struct evaluation *e, const struct query_node *node,
@@ -65,7 +64,7 @@ struct iterator *evaluate_all(struct evaluation *e, const struct query_node *nod
 		.score = score,
 		.positions = add_positions,
 		.contains = contains,
-		.destroy = destroy,
+		.fini = fini,
 	};
 	struct all a = { .base = { .ops = &ops,
 				   .estimate = e->index->table.indexed_count,

@@ -146,13 +146,12 @@ static void add_positions(struct iterator *it, struct positions *out)
 			g->matching[i]->ops->positions(g->matching[i], out);
 }
 
-static void destroy_group(struct iterator *it)
+static void fini_group(struct iterator *it)
 {
 	struct group *g = (struct group *)it;
 	for (uint32_t i = 0; i < g->config.count; i++)
 		iterator_destroy(g->config.children[i]);
 	positions_fini(&g->positions);
-	mem_free(g);
 }
 
 static const struct iterator_ops union_ops = {
@@ -160,7 +159,7 @@ static const struct iterator_ops union_ops = {
 	.score = score_group,
 	.positions = add_positions,
 	.contains = union_contains,
-	.destroy = destroy_group,
+	.fini = fini_group,
 };
 
 static const struct iterator_ops intersection_ops = {
@@ -168,7 +167,7 @@ static const struct iterator_ops intersection_ops = {
 	.score = score_group,
 	.positions = add_positions,
 	.contains = intersection_contains,
-	.destroy = destroy_group,
+	.fini = fini_group,
 };
 
 static struct group *create_group(const struct iterator_ops *ops, const struct iterator_group *c)
@@ -249,16 +248,10 @@ static bool contains_nothing(struct iterator *it, uint32_t doc)
 	return seek_nothing(it, doc) == doc;
 }
 
-static void destroy_empty(struct iterator *it)
-{
-	mem_free(it);
-}
-
 struct iterator *iterator_create_empty(void)
 {
 	static const struct iterator_ops ops = { .seek = seek_nothing,
-						 .contains = contains_nothing,
-						 .destroy = destroy_empty };
+						 .contains = contains_nothing };
 	struct iterator empty = { .ops = &ops, .has_random_access = true };
 	return mem_memdup(&empty, sizeof(empty));
 }

@@ -6,6 +6,8 @@
 
 #include "eval/budget.h"
 
+#include "bulkhead/base/mem.h"
+
 /* Ids begin at 1. A key keeps its id while it is indexed; after that another key can get it. */
 #define DOC_END UINT32_MAX
 
@@ -28,8 +30,8 @@ struct iterator_ops {
 	void (*positions)(struct iterator *it, struct positions *out);
 	/* Optional. Tests any indexed document, without moving the iterator. */
 	bool (*contains)(struct iterator *it, uint32_t doc);
-	/* Frees the iterator and its children. */
-	void (*destroy)(struct iterator *it);
+	/* Optional. Frees what the iterator owns, such as its children. */
+	void (*fini)(struct iterator *it);
 };
 
 /* Advances to the first match from `target` on, and returns it. It never moves back. */
@@ -47,7 +49,9 @@ static inline double iterator_score(struct iterator *it)
 
 static inline void iterator_destroy(struct iterator *it)
 {
-	it->ops->destroy(it);
+	if (it->ops->fini)
+		it->ops->fini(it);
+	mem_free(it);
 }
 
 struct iterator_group {

@@ -45,10 +45,9 @@ static bool contains(struct iterator *it, uint32_t doc)
 	return result;
 }
 
-static void destroy(struct iterator *it)
+static void fini(struct iterator *it)
 {
 	iterator_destroy(((struct probed *)it)->inner);
-	mem_free(it);
 }
 
 static const struct iterator_ops ops = {
@@ -56,7 +55,7 @@ static const struct iterator_ops ops = {
 	.score = score,
 	.positions = add_positions,
 	.contains = contains,
-	.destroy = destroy,
+	.fini = fini,
 };
 
 struct probe *probe_open(struct probe *parent, const struct query_node *node,

@@ -147,20 +147,19 @@ static double score_range(struct iterator *it)
 	return ((struct range *)it)->score;
 }
 
-static void destroy(struct iterator *it)
+static void fini(struct iterator *it)
 {
 	struct range *r = (struct range *)it;
 	buf_free(&r->keys);
 	schema_values_fini(&r->values);
 	mem_free(r->bitmap);
 	buf_free(&r->ids);
-	mem_free(r);
 }
 
 static struct range *create_range(struct evaluation *e, double score)
 {
 	static const struct iterator_ops ops = {
-		.seek = seek, .score = score_range, .contains = contains, .destroy = destroy
+		.seek = seek, .score = score_range, .contains = contains, .fini = fini
 	};
 	struct range r = { .base = { .ops = &ops, .has_random_access = true },
 			   .e = e,

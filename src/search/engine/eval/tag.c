@@ -41,17 +41,12 @@ static double score(struct iterator *it)
 	return r->text ? text_score_term(r->text, it->doc, r->idf, 1) : 0;
 }
 
-static void destroy(struct iterator *it)
-{
-	mem_free(it);
-}
-
 static struct run *create_run(struct evaluation *e, const struct tree *tree, uint64_t key,
 			      uint32_t count)
 {
-	static const struct iterator_ops ops = {
-		.seek = seek, .score = score, .contains = contains, .destroy = destroy
-	};
+	static const struct iterator_ops ops = { .seek = seek,
+						 .score = score,
+						 .contains = contains };
 	struct run r = { .base = { .ops = &ops,
 				   .estimate = count,
 				   .is_exact = true,

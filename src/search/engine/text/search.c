@@ -191,24 +191,23 @@ static void pattern_positions(struct iterator *base, struct positions *out)
 	add_positions((struct text_iterator *)base, 0, out);
 }
 
-static void destroy(struct iterator *base)
+static void fini(struct iterator *base)
 {
 	mem_free(((struct text_iterator *)base)->heap);
-	mem_free(base);
 }
 
 static const struct iterator_ops word_ops = {
 	.seek = word_seek,
 	.score = word_score,
 	.positions = word_positions,
-	.destroy = destroy,
+	.fini = fini,
 };
 
 static const struct iterator_ops pattern_ops = {
 	.seek = pattern_seek,
 	.score = pattern_score,
 	.positions = pattern_positions,
-	.destroy = destroy,
+	.fini = fini,
 };
 
 static size_t iterator_bytes(uint32_t capacity)
