@@ -8,7 +8,6 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/hash.h"
-#include "bulkhead/base/mem.h"
 #include "bulkhead/search/schema/arguments.h"
 #include "protocol.h"
 
@@ -17,26 +16,13 @@ enum {
 	AGE_MS_MAX = 10 * 60 * 1000,
 	/* Steady writes to a larger value would copy it for each transaction that searches. */
 	SMALL_BYTES = 256 << 10,
-	SLOTS_MIN = 64,
 };
-
-struct kept_key {
-	uint64_t hash; /* odd; 0: the slot is free */
-	uint64_t position;
-};
-
-static void forget_keys(struct snapshots *s)
-{
-	mem_free(s->slots);
-	s->slots = NULL;
-	s->slot_count = s->key_count = 0;
-}
 
 void snapshots_close_all(struct snapshots *s)
 {
 	s->has_news |= snapshots_are_open(s);
 	snapshot_log_clear(&s->log);
-	forget_keys(s);
+	hash_map_clear(&s->keys);
 }
 
 static void close_one(struct snapshots *s, const struct open_snapshot *one)
@@ -48,7 +34,7 @@ static void close_one(struct snapshots *s, const struct open_snapshot *one)
 	s->has_news = true;
 	snapshot_log_trim(&s->log);
 	if (!snapshots_are_open(s))
-		forget_keys(s);
+		hash_map_clear(&s->keys);
 }
 
 void snapshots_open(struct snapshots *s, uint64_t id, bool keeps_large)
@@ -59,7 +45,7 @@ void snapshots_open(struct snapshots *s, uint64_t id, bool keeps_large)
 	const struct open_snapshot one = { id, snapshot_log_end(&s->log), clock_mono_ms() };
 	buf_append(&s->log.open, &one, sizeof(one));
 	s->has_news = true;
-	forget_keys(s);
+	hash_map_clear(&s->keys);
 }
 
 void snapshots_close(struct snapshots *s, uint64_t id)
@@ -76,22 +62,6 @@ void snapshots_expire(struct snapshots *s)
 		close_one(s, snapshot_log_oldest(&s->log));
 }
 
-static void grow(struct snapshots *s)
-{
-	const size_t count = MAX(2 * s->slot_count, SLOTS_MIN);
-	struct kept_key *slots = mem_calloc(count, sizeof(*slots));
-	for (size_t i = 0; i < s->slot_count; i++) {
-		size_t at = s->slots[i].hash >> 1;
-		while (s->slots[i].hash != 0 && slots[at % count].hash != 0)
-			at++;
-		if (s->slots[i].hash != 0)
-			slots[at % count] = s->slots[i];
-	}
-	mem_free(s->slots);
-	s->slots = slots;
-	s->slot_count = count;
-}
-
 static struct arg name_at(const struct snapshot_log *log, uint64_t position)
 {
 	struct wire in = wire_of((struct slice){ (const uint8_t *)snapshot_log_at(log, position),
@@ -99,22 +69,16 @@ static struct arg name_at(const struct snapshot_log *log, uint64_t position)
 	return read_word(&in);
 }
 
-/* Returns false if the key has its record already. */
+/* Returns false if the key has its record already. Keys with equal hashes may get further records,
+ * of which only the first counts. */
 static bool add_key(struct snapshots *s, const struct key *k)
 {
-	if (2 * s->key_count >= s->slot_count)
-		grow(s);
-	for (size_t at = k->hash >> 1;; at++) {
-		struct kept_key *slot = &s->slots[at % s->slot_count];
-		if (slot->hash == 0) {
-			*slot = (struct kept_key){ k->hash | 1, snapshot_log_end(&s->log) };
-			s->key_count++;
-			return true;
-		}
-		if (slot->hash == (k->hash | 1) && slot->position >= s->log.base &&
-		    word_equals(name_at(&s->log, slot->position), (struct arg){ k->ptr, k->len }))
-			return false;
-	}
+	uint64_t *known = hash_map_at(&s->keys, k->hash);
+	if (*known > s->log.base &&
+	    word_equals(name_at(&s->log, *known - 1), (struct arg){ k->ptr, k->len }))
+		return false;
+	*known = snapshot_log_end(&s->log) + 1;
+	return true;
 }
 
 static void write_documents(struct buf *out, const struct entry *e,

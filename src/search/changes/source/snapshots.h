@@ -2,6 +2,7 @@
 #ifndef BULKHEAD_SEARCH_CHANGES_SOURCE_SNAPSHOTS_H
 #define BULKHEAD_SEARCH_CHANGES_SOURCE_SNAPSHOTS_H
 
+#include "bulkhead/search/changes/hash_map.h"
 #include "snapshot_log.h"
 #include "source/indexes.h"
 
@@ -11,9 +12,8 @@ struct snapshots {
 	uint64_t sent;    /* a position */
 	bool keeps_large; /* values; otherwise only their indexed fields */
 	bool has_news;    /* for the search process */
-	/* A hash set of the keys that have a record since the last opening. */
-	struct kept_key *slots;
-	size_t slot_count, key_count;
+	/* The keys that have a record since the last opening: its position + 1. */
+	struct hash_map keys;
 };
 
 static inline bool snapshots_are_open(const struct snapshots *s)
