@@ -58,16 +58,15 @@ static void enqueue_marker(struct index *ix, enum change_kind kind, uint64_t num
 	enqueue(ix, (struct change){ .kind = kind, .number = number }, none, none);
 }
 
-static void on_alter(void *arg, void *index, struct schema *schema)
+static void on_alter(void *index, struct schema *schema)
 {
 	struct index *ix = index;
-	(void)arg;
 	schema_release(ix->schema);
 	ix->schema = schema_retain(schema);
 	enqueue_marker(ix, CHANGE_ALTER, 0);
 }
 
-static void *on_add(void *arg, struct schema *schema)
+static void *on_add(struct schema *schema)
 {
 	struct index *ix = mem_calloc(1, sizeof(*ix));
 	ix->scan_begun_ms = clock_mono_ms();
@@ -75,14 +74,13 @@ static void *on_add(void *arg, struct schema *schema)
 			    changes_last_cut(searchd.changes) == 0;
 	list_append(&searchd.indexes, &ix->link);
 	list_append(&searchd.active, &ix->active_link);
-	on_alter(arg, ix, schema);
+	on_alter(ix, schema);
 	return ix;
 }
 
-static void on_drop(void *arg, void *index)
+static void on_drop(void *index)
 {
 	struct index *ix = index;
-	(void)arg;
 	index_activate(ix);
 	ix->is_dropped = true;
 	ix->is_scanned = ix->is_awaited = false;
@@ -90,25 +88,21 @@ static void on_drop(void *arg, void *index)
 	search_cursors_drop(searchd.cursors, ix->schema);
 }
 
-static void on_put(void *arg, void *index, const struct changes_key *key)
+static void on_put(void *index, const struct changes_key *key)
 {
 	const struct change c = { key->is_deadline_only ? CHANGE_DEADLINE : CHANGE_PUT,
 				  .number = key->deadline_ms, .omission = key->omission };
-	(void)arg;
 	enqueue(index, c, key->name, key->document);
 }
 
-static void on_remove(void *arg, void *index, struct arg key)
+static void on_remove(void *index, struct arg key)
 {
-	(void)arg;
 	enqueue(index, (struct change){ .kind = CHANGE_REMOVE }, key, (struct arg){ 0 });
 }
 
-static void on_scan_begin(void *arg, void *index, const struct changes_scope *scope,
-			  bool only_adds_fields)
+static void on_scan_begin(void *index, const struct changes_scope *scope, bool only_adds_fields)
 {
 	struct index *ix = index;
-	(void)arg;
 	if (ix->state.is_complete)
 		ix->scan_begun_ms = clock_mono_ms();
 	ix->is_scanned = true;
@@ -116,10 +110,9 @@ static void on_scan_begin(void *arg, void *index, const struct changes_scope *sc
 		(struct arg){ 0 }, (struct arg){ (const uint8_t *)scope, sizeof(*scope) });
 }
 
-static void on_scan_end(void *arg, void *index)
+static void on_scan_end(void *index)
 {
 	struct index *ix = index;
-	(void)arg;
 	ix->is_scanned = ix->is_awaited = false;
 	enqueue_marker(ix, CHANGE_SCAN_END, 0);
 }
@@ -138,9 +131,8 @@ bool index_is_idle(const struct index *ix)
 }
 
 /* An idle index gets there without a writer, and so without waiting for its readers. */
-static void on_boundary(void *arg, uint64_t cut)
+static void on_boundary(uint64_t cut)
 {
-	(void)arg;
 	list_each (it, &searchd.active) {
 		struct index *ix = active_index_at(it);
 		if (index_is_idle(ix))

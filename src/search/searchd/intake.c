@@ -40,10 +40,9 @@ static bool has_room_to_scan(const struct index *ix)
 	return !ix->is_scan_paused && ix->queue.len <= QUEUE_BYTES;
 }
 
-bool intake_may_scan(void *arg, const void *index)
+bool intake_may_scan(const void *index)
 {
 	const struct index *ix = index;
-	(void)arg;
 	return has_room_to_scan(ix) && (ix->is_awaited || !has_urgent_scan);
 }
 

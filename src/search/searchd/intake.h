@@ -7,7 +7,7 @@
 /* Returns what the queues have room for. */
 enum changes_intake intake_level(void);
 /* For struct changes_host, in the step that follows. */
-bool intake_may_scan(void *arg, const void *index);
+bool intake_may_scan(const void *index);
 /* Tells proxies and workers which indexes' writes have to wait. */
 void intake_publish_holds(void);
 

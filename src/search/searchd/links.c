@@ -135,9 +135,8 @@ void links_reply(unsigned proxy, enum search_frame_kind kind, uint64_t id, struc
 	list_append(&links[proxy].replies, &r->link);
 }
 
-bool links_request_cut(void *arg, uint64_t cut, unsigned keep)
+bool links_request_cut(uint64_t cut, unsigned keep)
 {
-	(void)arg;
 	for (unsigned i = 0; i < BH_PROXIES_MAX; i++) {
 		struct link *l = &links[(cutter + i) % BH_PROXIES_MAX];
 		if (l->stream.fd < 0 || l->cut != 0)

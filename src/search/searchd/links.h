@@ -20,7 +20,7 @@ void links_handle(unsigned proxy, uint32_t events);
 /* Queues a FRAME_REPLY or FRAME_DENIED, and takes over its bytes. */
 void links_reply(unsigned proxy, enum search_frame_kind kind, uint64_t id, struct buf *bytes);
 /* The callback of that name in changes/reader.h. */
-bool links_request_cut(void *arg, uint64_t cut, unsigned keep);
+bool links_request_cut(uint64_t cut, unsigned keep);
 /* Writes what the sockets take. */
 void links_flush(void);
 

@@ -40,27 +40,25 @@ bool changes_scope_covers(const struct changes_scope *scope, struct arg key);
 
 /* `index` is what add() has returned. The host may queue the events of an index, in order. */
 struct changes_host {
-	void *arg;
 	/* The host retains the schema. scan_begin() follows both. */
-	void *(*add)(void *arg, struct schema *schema);
-	void (*alter)(void *arg, void *index, struct schema *extended);
-	void (*drop)(void *arg, void *index);
-	void (*put)(void *arg, void *index, const struct changes_key *key);
-	void (*remove)(void *arg, void *index, struct arg key);
+	void *(*add)(struct schema *schema);
+	void (*alter)(void *index, struct schema *extended);
+	void (*drop)(void *index);
+	void (*put)(void *index, const struct changes_key *key);
+	void (*remove)(void *index, struct arg key);
 	/* Every key of the scope is put between these two, so the host removes its other keys at
 	 * the end. A scan may begin again before it has ended, with the whole scope. The index is
 	 * complete at the next boundary, unless another scan has begun. If `only_adds_fields`, no
 	 * change has been lost, so the fields that were complete stay exact at each boundary. */
-	void (*scan_begin)(void *arg, void *index, const struct changes_scope *scope,
-			   bool only_adds_fields);
-	void (*scan_end)(void *arg, void *index);
+	void (*scan_begin)(void *index, const struct changes_scope *scope, bool only_adds_fields);
+	void (*scan_end)(void *index);
 	/* Returns false to stop its scan for this step. Its changes keep coming. */
-	bool (*may_scan)(void *arg, const void *index);
+	bool (*may_scan)(const void *index);
 	/* The events so far bring every index that is not being scanned exactly to this cut. */
-	void (*boundary)(void *arg, uint64_t cut);
+	void (*boundary)(uint64_t cut);
 	/* Has a proxy send `shard_search_cut cut keep`; changes_cut_done() follows later. Returns
 	 * false if no proxy is connected. */
-	bool (*request_cut)(void *arg, uint64_t cut, unsigned keep);
+	bool (*request_cut)(uint64_t cut, unsigned keep);
 };
 
 /* `views` has an element per shard, and must outlive the reader. */

@@ -145,7 +145,7 @@ static void begin_scan(struct changes_reader *r, struct followed *f, struct chan
 	f->next_scope = (struct changes_scope){ 0 };
 	for (unsigned i = 0; i < r->shards; i++)
 		move_cursor(r, f, i, first_cursor(i, r->shards));
-	r->host.scan_begin(r->host.arg, f->index, &scope, only_adds_fields);
+	r->host.scan_begin(f->index, &scope, only_adds_fields);
 }
 
 void reader_begin_scan(struct changes_reader *r, struct followed *f)
@@ -187,7 +187,7 @@ double changes_scanned(const struct changes_reader *r, const void *index)
 
 static bool needs_scan(const struct changes_reader *r, const struct followed *f, unsigned shard)
 {
-	return ((f->unscanned & f->known) >> shard & 1) && r->host.may_scan(r->host.arg, f->index);
+	return ((f->unscanned & f->known) >> shard & 1) && r->host.may_scan(f->index);
 }
 
 const struct followed *reader_next_scan(const struct changes_reader *r, struct worker_link *l)
@@ -230,7 +230,7 @@ void reader_advance_scan(struct changes_reader *r, unsigned shard, uint64_t curs
 		r->scans[i] = r->scans[--r->scanning];
 		buf_free(&f->kin);
 		r->is_at_cut = false;
-		r->host.scan_end(r->host.arg, f->index);
+		r->host.scan_end(f->index);
 		if (is_empty(&f->next_scope))
 			(void)changes_next_cut(r);
 		else
@@ -294,7 +294,7 @@ static void inherit(struct changes_reader *r, struct followed *f)
 	f->noted = old->noted;
 	buf_append(&f->kin, old->kin.data, old->kin.len);
 	wire_put_u64(&f->kin, old->id);
-	r->host.alter(r->host.arg, f->index, f->schema);
+	r->host.alter(f->index, f->schema);
 	begin_scan(r, f, whole_scope(), true);
 }
 
@@ -318,7 +318,7 @@ static size_t drop_unlisted(struct changes_reader *r)
 			continue;
 		}
 		if (f->index != NULL)
-			r->host.drop(r->host.arg, f->index);
+			r->host.drop(f->index);
 		destroy(r, f);
 	}
 	return kept;
@@ -357,7 +357,7 @@ void reader_replace_definitions(struct changes_reader *r, struct wire in, struct
 		f->is_listed = false;
 		if (f->schema == NULL || f->index != NULL)
 			continue;
-		f->index = r->host.add(r->host.arg, f->schema);
+		f->index = r->host.add(f->schema);
 		if (!is_steady)
 			reader_begin_scan(r, f);
 	}
@@ -440,7 +440,7 @@ static void add(struct changes_reader *r, struct followed *f)
 	r->by_id = insert(r->by_id, r->count, f, compare_ids);
 	r->by_name = insert(r->by_name, r->count++, f, compare_names);
 	if (f->schema != NULL)
-		f->index = r->host.add(r->host.arg, f->schema);
+		f->index = r->host.add(f->schema);
 	reader_begin_scan(r, f);
 	for (unsigned i = 0; i < r->shards; i++)
 		note_if_listed(&r->links[i], f);

@@ -92,7 +92,7 @@ static void request_cut(struct changes_reader *r)
 	r->cut = (struct open_cut){ .number = ++r->clock,
 				    .missing_shards = all_shards(r),
 				    .deadline_ms = r->now_ms + CUT_TIMEOUT_MS };
-	if (!r->host.request_cut(r->host.arg, r->cut.number, wanted_versions(r)))
+	if (!r->host.request_cut(r->cut.number, wanted_versions(r)))
 		retry_later(r);
 }
 
@@ -105,7 +105,7 @@ void reader_step_cut(struct changes_reader *r)
 		r->last_cut = r->cut.number;
 		r->cut.number = 0;
 		r->is_at_cut = true;
-		r->host.boundary(r->host.arg, r->last_cut);
+		r->host.boundary(r->last_cut);
 	} else if (r->now_ms >= r->cut.deadline_ms && !r->cut.is_confirmed) {
 		reader_abandon_cut(r);
 	}

@@ -81,9 +81,9 @@ static void apply_record(struct changes_reader *r, struct worker_link *l, struct
 		return; /* if shard 0 gets it later, a scan follows */
 	r->is_at_cut &= f->unscanned != 0;
 	if (type == CHANGES_REMOVE)
-		r->host.remove(r->host.arg, f->index, key.name);
+		r->host.remove(f->index, key.name);
 	else
-		r->host.put(r->host.arg, f->index, &key);
+		r->host.put(f->index, &key);
 }
 
 static void end_batch(struct changes_reader *r, struct worker_link *l,
