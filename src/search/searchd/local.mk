@@ -4,7 +4,6 @@ pkglibexec_PROGRAMS += src/bulkhead-search
 endif
 src_bulkhead_search_SOURCES = \
 	src/search/searchd/activity.c \
-	src/search/searchd/attach.c \
 	src/search/searchd/capacity.c \
 	src/search/searchd/graphs.c \
 	src/search/searchd/handover.c \
