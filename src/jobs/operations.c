@@ -53,7 +53,7 @@ static bool has_save_request(const struct node *node)
 uint32_t operations_running(const struct node *node)
 {
 	const bool has_wal = node->settings.appendonly;
-	uint32_t running = admin_operations(node);
+	uint32_t running = admin_operations();
 	uint64_t stalled_ms;
 
 	if (upgrade_is_stopping(&node->upgrade))

@@ -123,7 +123,6 @@ struct segments {
 };
 
 struct crash_log; /* crashes.c */
-struct admin;     /* admin.c */
 
 /* What process/roles.c needs to carry out a slot's policy. These callbacks lead to higher
  * layers, and all are required. */
@@ -161,7 +160,6 @@ struct supervisor {
 	struct slot search;
 
 	struct crash_log *crashes;
-	struct admin *admin;
 
 	bool are_proxies_gone, is_gossip_gone;
 	int exit_code;

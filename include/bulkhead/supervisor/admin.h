@@ -8,7 +8,6 @@
 #include "bulkhead/ipc/audit.h"
 
 struct admin_client;
-struct node;
 
 /* A client may go away whenever the event loop runs, so a command that answers later keeps the id
  * instead of the pointer. Ids begin at 1 and are never reused. */
@@ -24,6 +23,9 @@ void admin_err(struct admin_client *client, const char *fmt, ...)
 	__attribute__((format(printf, 2, 3)));
 void admin_text(struct admin_client *client, const struct buf *text);
 void admin_end(struct admin_client *client, int code);
+/* admin_err() and admin_end() in one. */
+void admin_fail(struct admin_client *client, int code, const char *fmt, ...)
+	__attribute__((format(printf, 3, 4)));
 
 /* The reload that this client asked for is decided; `error` NULL: done. An id of 0 or of a
  * client that is gone is ignored. */
@@ -33,7 +35,7 @@ void admin_reload_done(uint64_t client, const char *error, const struct buf *war
 void admin_change_done(uint64_t client, const char *error);
 
 /* Returns the set of operations (operation.h) that run for clients. */
-uint32_t admin_operations(const struct node *node);
+uint32_t admin_operations(void);
 
 /* Records an event of this process in the audit log, if there is one, with the present time. */
 void audit_log_add(struct audit_event *event);

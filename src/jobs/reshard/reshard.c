@@ -512,8 +512,7 @@ static void cancel(const struct node *node, struct admin_client *client)
 	else if (course.canceller != 0)
 		refusal = "the reshard is being cancelled already";
 	if (refusal) {
-		admin_err(client, "%s\n", refusal);
-		admin_end(client, 1);
+		admin_fail(client, 1, "%s\n", refusal);
 		return;
 	}
 	course.canceller = admin_id(client);
@@ -575,9 +574,8 @@ void reshard_run(struct node *node, struct admin_client *client, uint32_t count,
 	} else if (!parse_request(node, client, count, words, &request)) {
 		admin_end(client, EX_USAGE);
 	} else if (node->has_reshard) {
-		admin_err(client, REFUSED "another reshard is running, to %u shards\n",
-			  course.r.to);
-		admin_end(client, EX_TEMPFAIL);
+		admin_fail(client, EX_TEMPFAIL,
+			   REFUSED "another reshard is running, to %u shards\n", course.r.to);
 	} else if (request.shards == node->shards && !is_another_rule(node, request.rule)) {
 		admin_out(client, "the node has %u shards already, and colocate '%s'\n",
 			  node->shards, request.rule);

@@ -248,14 +248,14 @@ void hotkeys_run(const struct node *node, struct admin_client *client, uint32_t 
 	struct request request;
 
 	if (!parse_request(argc, argv, &request)) {
-		admin_err(client, "usage: hotkeys [--seconds 1..%d] [--count 1..%d] [--json]\n",
-			  SECONDS_MAX, COUNT_MAX);
-		admin_end(client, EX_USAGE);
+		admin_fail(client, EX_USAGE,
+			   "usage: hotkeys [--seconds 1..%d] [--count 1..%d] [--json]\n",
+			   SECONDS_MAX, COUNT_MAX);
 		return;
 	}
 	if (running && admin_find(running->client)) {
-		admin_err(client, "another hotkeys command is running; try again when it ends\n");
-		admin_end(client, EX_TEMPFAIL);
+		admin_fail(client, EX_TEMPFAIL,
+			   "another hotkeys command is running; try again when it ends\n");
 		return;
 	}
 	if (running)

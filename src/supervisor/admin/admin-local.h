@@ -88,22 +88,15 @@ struct admin_client {
 
 typedef void (*admin_run_fn)(struct admin_client *client, char *line);
 
-struct admin {
-	struct supervisor *sup;
-	admin_run_fn run; /* gets each command line */
-	int fd;
-	ev_io acceptor;
-	struct list clients;
-	uint32_t n_clients;
-	uint64_t last_id;
-};
+/* Returns the client after `previous`, or the oldest for NULL. Returns NULL at the end. */
+struct admin_client *admin_next(const struct admin_client *previous);
 
 /* Opens the socket in the server's directory, unless an upgrade has passed it on (else -1); fatal
  * when that fails. Once, at start. */
 void admin_open(struct supervisor *sup, int inherited_fd, admin_run_fn run);
 
 /* The node does not stop after all: fails the clients that wait for that. */
-void admin_stop_aborted(struct supervisor *sup, const char *why);
+void admin_stop_aborted(const char *why);
 
 /* The node has stopped: ends all connections and removes the socket.
  * `bulkheadctl stop` prints `warning`, unless that is NULL. */
@@ -116,10 +109,10 @@ struct audit_event admin_audit_event(int fd, uint32_t n, const char *const *word
 void admin_audit(struct admin_client *client, uint32_t n, const char *const *words);
 
 /* Returns a client whose answers go to that member, or NULL if there are too many. */
-struct admin_client *admin_add_peer(struct supervisor *sup, const struct admin_peer *peer);
+struct admin_client *admin_add_peer(const struct admin_peer *peer);
 /* Returns a client for a request of the server itself, or NULL if there are too many. Nobody
  * reads its answers. */
-struct admin_client *admin_add_own(struct supervisor *sup);
+struct admin_client *admin_add_own(void);
 /* Sends the token, the kind and the text through gossip. The message may be lost. */
 void admin_send_to_peer(struct supervisor *sup, const struct admin_peer *peer, unsigned kind,
 			const char *text, size_t len);

@@ -30,13 +30,28 @@
 #include "bulkhead/supervisor/inherit.h"
 #include "bulkhead/supervisor/service.h"
 
-static struct admin server;
+static struct {
+	struct supervisor *sup;
+	admin_run_fn run; /* gets each command line */
+	int fd;
+	ev_io acceptor;
+	struct list clients;
+	uint32_t n_clients;
+	uint64_t last_id;
+} server = { .clients = { &server.clients, &server.clients } };
 
 struct datagram {
 	struct list link;
 	size_t len;
 	char bytes[];
 };
+
+struct admin_client *admin_next(const struct admin_client *previous)
+{
+	struct list *next = previous ? previous->link.next : server.clients.next;
+
+	return next == &server.clients ? NULL : list_container(next, struct admin_client, link);
+}
 
 /* ---- a client's end ------------------------------------------------------------------------- */
 
@@ -89,11 +104,8 @@ static void publish_reserved_dbs(const struct supervisor *sup)
 {
 	uint64_t dbs = 0;
 
-	list_each (it, &sup->admin->clients) {
-		const struct admin_client *client = list_container(it, struct admin_client, link);
-
+	for (struct admin_client *client = admin_next(NULL); client; client = admin_next(client))
 		dbs |= client->holds_import_mode ? client->reserved_dbs : 0;
-	}
 	sup->node.clock_page->import.reserved_dbs = dbs;
 }
 
@@ -120,7 +132,7 @@ static void free_client(struct admin_client *client)
 	mem_free(client->job);
 	mem_free(client->cluster_command);
 	list_remove(&client->link);
-	client->sup->admin->n_clients--;
+	server.n_clients--;
 	mem_free(client);
 }
 
@@ -304,13 +316,23 @@ void admin_end(struct admin_client *client, int code)
 		set_idle_limit(client);
 }
 
+void admin_fail(struct admin_client *client, int code, const char *fmt, ...)
+{
+	va_list ap;
+
+	va_start(ap, fmt);
+	send_format(client, ADMIN_ERR, fmt, ap);
+	va_end(ap);
+	admin_end(client, code);
+}
+
 void admin_hold_import_mode(struct admin_client *client)
 {
 	struct node_import *import = &client->sup->node.clock_page->import;
 
 	if (import->holders >= ADMIN_IMPORTS_MAX) {
-		admin_err(client, "%d imports are already running\n", ADMIN_IMPORTS_MAX);
-		admin_end(client, EX_TEMPFAIL);
+		admin_fail(client, EX_TEMPFAIL, "%d imports are already running\n",
+			   ADMIN_IMPORTS_MAX);
 		return;
 	}
 	client->holds_import_mode = true;
@@ -362,13 +384,12 @@ static void on_client_readable(struct ev_loop *loop, ev_io *w, int events)
 	client->has_request = true;
 	ev_timer_stop(loop, &client->idle);
 	if (!is_request_valid(line, n)) {
-		admin_err(client, "malformed request\n");
-		admin_end(client, 64);
+		admin_fail(client, 64, "malformed request\n");
 		return;
 	}
 	line[n] = '\0';
 	log_debug("bulkheadctl: %.*s", (int)strcspn(line, ADMIN_SECRET_MARK), line);
-	client->sup->admin->run(client, line);
+	server.run(client, line);
 }
 
 /* Root and the server's own user may command it. */
@@ -385,12 +406,12 @@ static bool is_peer_allowed(int fd)
 	return false;
 }
 
-static struct admin_client *create_client(struct admin *admin, int fd)
+static struct admin_client *create_client(int fd)
 {
 	struct admin_client *client = mem_calloc(1, sizeof(*client));
 
-	client->sup = admin->sup;
-	client->id = ++admin->last_id;
+	client->sup = server.sup;
+	client->id = ++server.last_id;
 	client->fd = fd;
 	list_init(&client->link);
 	list_init(&client->queue);
@@ -398,17 +419,9 @@ static struct admin_client *create_client(struct admin *admin, int fd)
 	ev_io_init(&client->writer, on_client_writable, fd, EV_WRITE);
 	ev_init(&client->idle, on_idle);
 	client->reader.data = client->writer.data = client->idle.data = client;
-	list_append(&admin->clients, &client->link);
-	admin->n_clients++;
+	list_append(&server.clients, &client->link);
+	server.n_clients++;
 	return client;
-}
-
-static void add_client(struct admin *admin, int fd)
-{
-	struct admin_client *client = create_client(admin, fd);
-
-	ev_io_start(admin->sup->node.loop, &client->reader);
-	set_idle_limit(client);
 }
 
 /* Nobody works for it: it has not asked yet, or has its whole answer. */
@@ -419,13 +432,12 @@ static bool is_idle(const struct admin_client *client)
 }
 
 /* False if every client waits for something that is under way. */
-static bool make_room(struct admin *admin)
+static bool make_room(void)
 {
-	if (admin->n_clients < ADMIN_CLIENTS_MAX)
+	if (server.n_clients < ADMIN_CLIENTS_MAX)
 		return true;
-	list_each_safe (it, &admin->clients) { /* oldest first */
-		struct admin_client *client = list_container(it, struct admin_client, link);
-
+	/* Oldest first. */
+	for (struct admin_client *client = admin_next(NULL); client; client = admin_next(client)) {
 		if (!is_idle(client))
 			continue;
 		log_debug("control socket: closed an idle connection to accept a new one");
@@ -439,19 +451,20 @@ static bool make_room(struct admin *admin)
 
 static void on_connection(struct ev_loop *loop, ev_io *w, int events)
 {
-	struct admin *admin = w->data;
-	int fd = accept4(admin->fd, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
+	int fd = accept4(w->fd, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
 
-	(void)loop;
 	(void)events;
 	if (fd < 0)
 		return;
 	/* A stranger must not push anybody out. */
-	if (!is_peer_allowed(fd) || !make_room(admin)) {
+	if (!is_peer_allowed(fd) || !make_room()) {
 		close(fd);
 		return;
 	}
-	add_client(admin, fd);
+	struct admin_client *client = create_client(fd);
+
+	ev_io_start(loop, &client->reader);
+	set_idle_limit(client);
 }
 
 uint64_t admin_id(const struct admin_client *client)
@@ -461,32 +474,30 @@ uint64_t admin_id(const struct admin_client *client)
 
 struct admin_client *admin_find(uint64_t id)
 {
-	list_each (it, &server.clients) {
-		struct admin_client *client = list_container(it, struct admin_client, link);
-
+	for (struct admin_client *client = admin_next(NULL); client; client = admin_next(client)) {
 		if (client->id == id)
 			return client;
 	}
 	return NULL;
 }
 
-struct admin_client *admin_add_own(struct supervisor *sup)
+struct admin_client *admin_add_own(void)
 {
-	if (sup->admin->n_clients >= ADMIN_CLIENTS_MAX)
+	if (server.n_clients >= ADMIN_CLIENTS_MAX)
 		return NULL;
-	struct admin_client *client = create_client(sup->admin, -1);
+	struct admin_client *client = create_client(-1);
 
 	client->has_request = true;
 	return client;
 }
 
-struct admin_client *admin_add_peer(struct supervisor *sup, const struct admin_peer *peer)
+struct admin_client *admin_add_peer(const struct admin_peer *peer)
 {
 	unsigned peers = 0;
 
-	list_each (it, &sup->admin->clients)
-		peers += list_container(it, struct admin_client, link)->peer.node_id != 0;
-	struct admin_client *client = peers < ADMIN_PEERS_MAX ? admin_add_own(sup) : NULL;
+	for (struct admin_client *client = admin_next(NULL); client; client = admin_next(client))
+		peers += client->peer.node_id != 0;
+	struct admin_client *client = peers < ADMIN_PEERS_MAX ? admin_add_own() : NULL;
 
 	if (client)
 		client->peer = *peer;
@@ -536,59 +547,47 @@ static int bind_in_dir(int fd, int dir_fd)
 	return result;
 }
 
-static void create_socket(const struct supervisor *sup, struct admin *admin)
+static void create_socket(const struct supervisor *sup)
 {
-	admin->fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-	if (admin->fd < 0)
+	server.fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+	if (server.fd < 0)
 		fatal(EX_OSERR, "cannot create the control socket: %m");
 	/* The directory's lock is ours, so whatever has this name is left over. */
 	if (unlinkat(sup->node.dir_fd, ADMIN_SOCKET_NAME, 0) != 0 && errno != ENOENT)
 		fatal(EX_CANTCREAT, "cannot remove the old %s/%s: %m", sup->node.dir,
 		      ADMIN_SOCKET_NAME);
-	if (bind_in_dir(admin->fd, sup->node.dir_fd) != 0 ||
-	    listen(admin->fd, ADMIN_CLIENTS_MAX) != 0)
+	if (bind_in_dir(server.fd, sup->node.dir_fd) != 0 ||
+	    listen(server.fd, ADMIN_CLIENTS_MAX) != 0)
 		fatal(EX_CANTCREAT, "cannot create the control socket %s/%s: %m", sup->node.dir,
 		      ADMIN_SOCKET_NAME);
 }
 
 void admin_open(struct supervisor *sup, int inherited_fd, admin_run_fn run)
 {
-	struct admin *admin = &server;
-
-	admin->sup = sup;
-	admin->run = run;
-	list_init(&admin->clients);
-	admin->fd = inherited_fd;
-	sup->admin = admin;
+	server.sup = sup;
+	server.run = run;
+	server.fd = inherited_fd;
 	if (sup->node.is_dir_read_only)
 		return;
-	if (admin->fd < 0)
-		create_socket(sup, admin);
-	inherit_note(ADMIN_SOCKET_NAME, admin->fd);
-	ev_io_init(&admin->acceptor, on_connection, admin->fd, EV_READ);
-	admin->acceptor.data = admin;
-	ev_io_start(sup->node.loop, &admin->acceptor);
+	if (server.fd < 0)
+		create_socket(sup);
+	inherit_note(ADMIN_SOCKET_NAME, server.fd);
+	ev_io_init(&server.acceptor, on_connection, server.fd, EV_READ);
+	ev_io_start(sup->node.loop, &server.acceptor);
 }
 
-void admin_stop_aborted(struct supervisor *sup, const char *why)
+void admin_stop_aborted(const char *why)
 {
-	list_each_safe (it, &sup->admin->clients) {
-		struct admin_client *client = list_container(it, struct admin_client, link);
-
+	for (struct admin_client *client = admin_next(NULL); client; client = admin_next(client)) {
 		if (!client->waits_for_stop)
 			continue;
-		admin_err(client, "the shutdown was aborted %s\n", why);
-		admin_end(client, 1);
+		admin_fail(client, 1, "the shutdown was aborted %s\n", why);
 	}
 }
 
 void admin_stopped(struct supervisor *sup, const char *warning)
 {
-	struct admin *admin = sup->admin;
-
-	list_each_safe (it, &admin->clients) {
-		struct admin_client *client = list_container(it, struct admin_client, link);
-
+	for (struct admin_client *client; (client = admin_next(NULL));) {
 		if (client->waits_for_stop) {
 			if (warning)
 				admin_err(client, "warning: %s\n", warning);
@@ -601,19 +600,17 @@ void admin_stopped(struct supervisor *sup, const char *warning)
 			 * locked. */
 			(void)fcntl(client->fd, F_DUPFD_CLOEXEC, 0);
 		} else if (!client->is_ended) {
-			admin_err(client, "the node has stopped\n");
-			admin_end(client, 1);
+			admin_fail(client, 1, "the node has stopped\n");
 		}
 		mem_free(client->job);
 		client->job = NULL;
 		free_client(client);
 	}
-	if (admin->fd >= 0) {
-		ev_io_stop(sup->node.loop, &admin->acceptor);
+	if (server.fd >= 0) {
+		ev_io_stop(sup->node.loop, &server.acceptor);
 		unlinkat(sup->node.dir_fd, ADMIN_SOCKET_NAME, 0);
-		close(admin->fd);
+		close(server.fd);
 	}
-	sup->admin = NULL;
 }
 
 /* The follower of REPLICAOF imports too, but a new supervisor starts it again. */
@@ -632,13 +629,11 @@ bool admin_is_in_stage(const struct admin_client *client, unsigned stage)
 	return client->operation.stage == stage && !client->is_ended && !client->is_gone;
 }
 
-uint32_t admin_operations(const struct node *node)
+uint32_t admin_operations(void)
 {
 	uint32_t running = 0;
 
-	list_each (it, &supervisor_of(node)->admin->clients) {
-		const struct admin_client *client = list_container(it, struct admin_client, link);
-
+	for (struct admin_client *client = admin_next(NULL); client; client = admin_next(client)) {
 		if (is_operators_import(client))
 			running |= OP(IMPORT);
 		if (admin_is_in_stage(client, OPERATION_RUNNING) ||

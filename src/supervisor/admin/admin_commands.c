@@ -36,8 +36,7 @@ typedef void (*command_fn)(struct admin_client *client, const struct words *args
 
 static void refuse(struct admin_client *client, const char *why)
 {
-	admin_err(client, "%s\n", why);
-	admin_end(client, EX_USAGE);
+	admin_fail(client, EX_USAGE, "%s\n", why);
 }
 
 static bool is_word(const struct words *w, uint32_t i, const char *text)
@@ -52,20 +51,23 @@ static void end_with_text(struct admin_client *client, struct buf *text)
 	admin_end(client, 0);
 }
 
+static void end_with_report(struct admin_client *client,
+			    void (*report)(const struct node *node, struct buf *out))
+{
+	struct buf text = { 0 };
+
+	report(&client->sup->node, &text);
+	end_with_text(client, &text);
+}
+
 static void run_status(struct admin_client *client, const struct words *args)
 {
-	struct buf text;
-
-	if (args->n > 1 && !is_word(args, 1, "--json")) {
-		refuse(client, "usage: status [--json]");
-		return;
-	}
-	buf_init(&text);
-	if (args->n > 1)
-		status_json(&client->sup->node, &text);
+	if (args->n == 1)
+		end_with_report(client, status_text);
+	else if (is_word(args, 1, "--json"))
+		end_with_report(client, status_json);
 	else
-		status_text(&client->sup->node, &text);
-	end_with_text(client, &text);
+		refuse(client, "usage: status [--json]");
 }
 
 static void run_health(struct admin_client *client, const struct words *args)
@@ -88,23 +90,14 @@ static void run_health(struct admin_client *client, const struct words *args)
 
 static void run_ps(struct admin_client *client, const struct words *args)
 {
-	struct buf text;
-
 	(void)args;
-	buf_init(&text);
-	status_ps(&client->sup->node, &text);
-	end_with_text(client, &text);
+	end_with_report(client, status_ps);
 }
 
 static void run_metrics(struct admin_client *client, const struct words *args)
 {
-	struct buf text = { 0 };
-
-	if (is_word(args, 0, ADMIN_SAMPLES))
-		exposition_write_samples(&client->sup->node, &text);
-	else
-		exposition_write_text(&client->sup->node, &text);
-	end_with_text(client, &text);
+	end_with_report(client, is_word(args, 0, ADMIN_SAMPLES) ? exposition_write_samples
+								: exposition_write_text);
 }
 
 static void run_hotkeys(struct admin_client *client, const struct words *args)
@@ -117,8 +110,7 @@ static bool require_gossip(struct admin_client *client)
 {
 	if (client->sup->node.has_gossip)
 		return true;
-	admin_err(client, "this node is standalone: node-id is not set\n");
-	admin_end(client, 1);
+	admin_fail(client, 1, "this node is standalone: node-id is not set\n");
 	return false;
 }
 
@@ -130,8 +122,6 @@ static void run_member(struct admin_client *client, const struct words *args)
 
 static void run_cluster(struct admin_client *client, const struct words *args)
 {
-	struct buf text = { 0 };
-
 	if (args->n > 1 && !is_word(args, 1, "status")) {
 		if (require_gossip(client))
 			cluster_command_start(client, args->n - 1, args->word + 1);
@@ -142,13 +132,8 @@ static void run_cluster(struct admin_client *client, const struct words *args)
 		       "usage: cluster status [--json] | cluster join|leave|forget; see --help");
 		return;
 	}
-	if (!require_gossip(client))
-		return;
-	if (args->n > 2)
-		cluster_status_json(&client->sup->node, &text);
-	else
-		cluster_status_text(&client->sup->node, &text);
-	end_with_text(client, &text);
+	if (require_gossip(client))
+		end_with_report(client, args->n > 2 ? cluster_status_json : cluster_status_text);
 }
 
 /* ---- restart
@@ -158,8 +143,7 @@ static bool require_search(struct admin_client *client)
 {
 	if (search_is_open(client->sup))
 		return true;
-	admin_err(client, "there is no search process: this node has no index\n");
-	admin_end(client, 1);
+	admin_fail(client, 1, "there is no search process: this node has no index\n");
 	return false;
 }
 
@@ -173,7 +157,7 @@ static void restart_single(struct admin_client *client, const struct words *args
 	if (args->n != 2u + is_word(args, 2, "0") + is_now)
 		refuse(client, "usage: restart gossip [--now] | restart search [--now]");
 	else if (is_search ? require_search(client) : require_gossip(client))
-		restart_begin(client, &slot, 1, is_now);
+		restart_begin(client, slot, is_now);
 }
 
 static void run_restart(struct admin_client *client, const struct words *args)
@@ -200,12 +184,11 @@ static void run_restart(struct admin_client *client, const struct words *args)
 		return;
 	}
 	if (index >= (is_worker ? sup->node.shards : sup->node.proxies)) {
-		admin_err(client, "there is no %s %" PRIu64 "\n", args->word[1], index);
-		admin_end(client, EX_USAGE);
+		admin_fail(client, EX_USAGE, "there is no %s %" PRIu64 "\n", args->word[1], index);
 		return;
 	}
 	slot = is_worker ? &sup->worker[index] : &sup->proxy[index];
-	restart_begin(client, &slot, 1, args->n == 4);
+	restart_begin(client, slot, args->n == 4);
 }
 
 static void run_reshard(struct admin_client *client, const struct words *args)
@@ -283,8 +266,7 @@ static void run_crash(struct admin_client *client, const struct words *args)
 			end_with_text(client, &text);
 			return;
 		}
-		admin_err(client, "there is no crash %" PRIu64 "\n", id);
-		admin_end(client, 1);
+		admin_fail(client, 1, "there is no crash %" PRIu64 "\n", id);
 	} else {
 		refuse(client, "usage: crash list | crash show ID | crash clear");
 	}
@@ -313,8 +295,7 @@ static void add_to_quarantine(struct admin_client *client, const struct words *a
 		return;
 	}
 	if (!quarantine_add(client->sup, fingerprint, (uint32_t)seconds)) {
-		admin_err(client, "the quarantine is full (%d entries)\n", QUARANTINE_MAX);
-		admin_end(client, 1);
+		admin_fail(client, 1, "the quarantine is full (%d entries)\n", QUARANTINE_MAX);
 		return;
 	}
 	log_info("quarantine: fingerprint %016" PRIx64 " added by an operator for %" PRIu64 " s",
@@ -457,7 +438,6 @@ void admin_run(struct admin_client *client, char *line)
 			commands[i].run(client, &args);
 		return;
 	}
-	admin_err(client, "unknown command%s%s\n", args.n > 0 ? ": " : "",
-		  args.n > 0 ? args.word[0] : "");
-	admin_end(client, EX_USAGE);
+	admin_fail(client, EX_USAGE, "unknown command%s%s\n", args.n > 0 ? ": " : "",
+		   args.n > 0 ? args.word[0] : "");
 }

@@ -30,8 +30,8 @@ static void ask(struct admin_client *client)
 					      .is_first = c->is_first };
 
 	if (now_ms - c->answered_ms > GOSSIP_WAIT_MS) {
-		admin_err(client, "gossip does not answer; see bulkheadctl status\n");
-		admin_end(client, EX_UNAVAILABLE);
+		admin_fail(client, EX_UNAVAILABLE,
+			   "gossip does not answer; see bulkheadctl status\n");
 		return;
 	}
 	if (gossip->policy.state != SLOT_UP ||
@@ -64,10 +64,8 @@ static bool is_waiting(const struct admin_client *client)
 
 void cluster_command_tick(const struct node *node)
 {
-	struct supervisor *sup = supervisor_of(node);
-	list_each (it, &sup->admin->clients) {
-		struct admin_client *client = list_container(it, struct admin_client, link);
-
+	(void)node;
+	for (struct admin_client *client = admin_next(NULL); client; client = admin_next(client)) {
 		if (is_waiting(client))
 			ask(client);
 	}

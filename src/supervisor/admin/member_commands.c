@@ -20,8 +20,7 @@ enum { RESERVATION_MS = 10000 };
 
 static bool fail(struct admin_client *client, int code, const char *why)
 {
-	admin_err(client, "%s\n", why);
-	admin_end(client, code);
+	admin_fail(client, code, "%s\n", why);
 	return false;
 }
 

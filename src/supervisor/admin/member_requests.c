@@ -40,18 +40,15 @@ void member_requests_run(struct admin_client *client, uint32_t words, const char
 	uint64_t node_id = 0;
 
 	if (words != 0 && (words != 3 || !num_parse_u64(word[0], strlen(word[0]), &node_id))) {
-		admin_err(client, "this request is internal; see bulkheadctl --help\n");
-		admin_end(client, EX_USAGE);
+		admin_fail(client, EX_USAGE, "this request is internal; see bulkheadctl --help\n");
 	} else if (node_id == (uint64_t)client->sup->node.settings.node_id) {
 		member_commands_run(client, word[1], word[2]);
 	} else if (!cluster_status_read(&client->sup->node, &view)) {
-		admin_err(client, "this node's gossip is not running\n");
-		admin_end(client, EX_TEMPFAIL);
+		admin_fail(client, EX_TEMPFAIL, "this node's gossip is not running\n");
 	} else if (words == 0) {
 		list_members(client, &view.status.mesh);
 	} else if (!is_reachable(&view.status.mesh, node_id)) {
-		admin_err(client, "it is not connected\n");
-		admin_end(client, EX_TEMPFAIL);
+		admin_fail(client, EX_TEMPFAIL, "it is not connected\n");
 	} else {
 		client->asked.node_id = (uint32_t)node_id;
 		rand_bytes(&client->asked.token, sizeof(client->asked.token));
@@ -84,20 +81,18 @@ void member_requests_tell_all(struct admin_client *client, const char *line)
 	}
 }
 
-static void take_request(struct supervisor *sup, const struct admin_peer *from, char *line)
+static void take_request(const struct admin_peer *from, char *line)
 {
 	const char *verb = strsep(&line, " ");
-	struct admin_client *client = admin_add_peer(sup, from);
+	struct admin_client *client = admin_add_peer(from);
 
 	if (client)
 		member_commands_run(client, verb, line ? line : "");
 }
 
-static void take_answer(struct supervisor *sup, const struct admin_peer *from, unsigned kind,
-			const char *text)
+static void take_answer(const struct admin_peer *from, unsigned kind, const char *text)
 {
-	list_each (it, &sup->admin->clients) {
-		struct admin_client *client = list_container(it, struct admin_client, link);
+	for (struct admin_client *client = admin_next(NULL); client; client = admin_next(client)) {
 		uint64_t code;
 
 		if (client->asked.node_id != from->node_id || client->asked.token != from->token)
@@ -121,13 +116,14 @@ void member_requests_take(struct slot *gossip, const struct control_message *msg
 	from.token = wire_u64(&in);
 	const unsigned kind = wire_u8(&in);
 
+	(void)gossip;
 	if (in.is_bad || from.node_id == 0)
 		return;
 	for (size_t i = 0; i < in.left && i < ADMIN_REQUEST_MAX; i++)
 		text[i] = (char)(in.at[i] == '\n' || (in.at[i] >= ' ' && in.at[i] <= '~') ? in.at[i]
 											  : '?');
 	if (kind == REQUEST)
-		take_request(gossip->sup, &from, text);
+		take_request(&from, text);
 	else
-		take_answer(gossip->sup, &from, kind, text);
+		take_answer(&from, kind, text);
 }

@@ -21,8 +21,7 @@ void operation_refuse(struct admin_client *client, int code, const char *why, co
 {
 	log_warn("%s: %s", client->operation.refusal, why);
 	admin_err(client, "%s: %s\n", client->operation.refusal, why);
-	admin_err(client, "%s", details);
-	admin_end(client, code);
+	admin_fail(client, code, "%s", details);
 }
 
 /* Applies the table, and refuses the request if it says so. */
@@ -75,11 +74,9 @@ struct admin_client *operation_find_checking(uint64_t client_id)
 }
 
 /* Tells those that the running operations refuse, even in the midst of their checks. */
-static void refuse_rivals(struct supervisor *sup)
+static void refuse_rivals(void)
 {
-	list_each (it, &sup->admin->clients) {
-		struct admin_client *client = list_container(it, struct admin_client, link);
-
+	for (struct admin_client *client = admin_next(NULL); client; client = admin_next(client)) {
 		if (admin_is_in_stage(client, OPERATION_CHECKING) ||
 		    admin_is_in_stage(client, OPERATION_WAITING))
 			(void)admit(client);
@@ -100,21 +97,17 @@ void operation_passed(struct admin_client *client)
 	} else {
 		client->operation.stage = OPERATION_RUNNING;
 		client->operation.run(client);
-		refuse_rivals(client->sup);
+		refuse_rivals();
 	}
 }
 
 void operations_review(const struct node *node)
 {
-	struct supervisor *sup = supervisor_of(node);
-	refuse_rivals(sup);
-	list_each (it, &sup->admin->clients) {
-		struct admin_client *client = list_container(it, struct admin_client, link);
-
+	refuse_rivals();
+	for (struct admin_client *client = admin_next(NULL); client; client = admin_next(client)) {
 		if (!admin_is_in_stage(client, OPERATION_WAITING))
 			continue;
-		const struct conflict conflict =
-			operations_judge(&sup->node, client->operation.kind);
+		const struct conflict conflict = operations_judge(node, client->operation.kind);
 
 		if (conflict.why)
 			await_rival(client, conflict.why);

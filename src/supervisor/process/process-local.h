@@ -291,9 +291,9 @@ struct restart_job {
 	uint64_t asked_ns;        /* 0: the present slot's program is still being checked */
 };
 
-/* Starts a job over `n` slots; is_now does not wait for the request at hand. The steps and the
+/* Starts a job for one slot; is_now does not wait for the request at hand. The steps and the
  * exit code go to the client. */
-void restart_begin(struct admin_client *client, struct slot *const *slots, uint32_t n, bool is_now);
+void restart_begin(struct admin_client *client, struct slot *slot, bool is_now);
 
 /* The same for all slots. */
 void restart_begin_rolling(struct admin_client *client);

@@ -218,32 +218,26 @@ static void observe(struct restart_job *job, struct slot *slot, enum restart_ste
 
 void restart_observe(struct slot *slot, enum restart_step step)
 {
-	struct admin *admin = slot->sup->admin;
-
 	if (slot->trial && (step == RESTART_READY || step == RESTART_TROUBLE))
 		end_trial(slot, step == RESTART_READY);
-	list_each_safe (it, &admin->clients) {
-		struct admin_client *client = list_container(it, struct admin_client, link);
-
+	for (struct admin_client *client = admin_next(NULL); client; client = admin_next(client)) {
 		if (client->job && client->job->asked_ns != 0 &&
 		    client->job->slots[client->job->at] == slot)
 			observe(client->job, slot, step);
 	}
 }
 
-void restart_begin(struct admin_client *client, struct slot *const *slots, uint32_t n, bool is_now)
+void restart_begin(struct admin_client *client, struct slot *slot, bool is_now)
 {
-	struct restart_job *job = mem_calloc(1, sizeof(*job));
+	const struct restart_job job = { .client = client,
+					 .slots = { slot },
+					 .n = 1,
+					 .shards = client->sup->node.shards,
+					 .is_now = is_now };
 
-	BH_ASSERT(n > 0 && n <= SLOTS_MAX && !client->job);
-	job->client = client;
-	job->n = n;
-	job->shards = client->sup->node.shards;
-	job->is_now = is_now;
-	for (uint32_t i = 0; i < n; i++)
-		job->slots[i] = slots[i];
-	client->job = job;
-	begin_slot(job);
+	BH_ASSERT(!client->job);
+	client->job = mem_memdup(&job, sizeof(job));
+	begin_slot(client->job);
 }
 
 void restart_begin_rolling(struct admin_client *client)

@@ -219,7 +219,7 @@ static void cancel(struct supervisor *sup, const char *why)
 	snapshots_shutdown_asked(false, 0);
 	log_warn("the shutdown was aborted %s", why);
 	notify_send("STATUS=Running");
-	admin_stop_aborted(sup, why);
+	admin_stop_aborted(why);
 }
 
 /* Returns true if a failing WAL has writes in its buffer that no peer has. */

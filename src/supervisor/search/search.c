@@ -153,10 +153,10 @@ static void publish_readiness(const struct supervisor *sup)
 		sup->node.clock_page->cannot_search = cannot_search;
 }
 
-static bool is_any_restart_running(const struct supervisor *sup)
+static bool is_any_restart_running(void)
 {
-	list_each (it, &sup->admin->clients) {
-		if (list_container(it, struct admin_client, link)->job)
+	for (struct admin_client *client = admin_next(NULL); client; client = admin_next(client)) {
+		if (client->job)
 			return true;
 	}
 	return false;
@@ -213,7 +213,7 @@ void search_reconcile(const struct node *node)
 		sup->node.has_search = false;
 		search->died_ns = search->paused_ns = 0;
 	} else if (search_is_open(sup) && clock_mono_ms() - wanted_ms >= RETIRE_MS &&
-		   !is_any_restart_running(sup)) {
+		   !is_any_restart_running()) {
 		log_info("there is no index left; stopping the search process");
 		slot_event(search, SLOT_SHUTDOWN);
 	}

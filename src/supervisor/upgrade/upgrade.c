@@ -672,7 +672,7 @@ static bool may_restart_for_rule(struct supervisor *sup)
 	if (admin_find(rule_check.client) ||
 	    (rule_check.client != 0 && now_ms < rule_check.begun_ms + RULE_CHECK_RETRY_MS))
 		return false;
-	struct admin_client *client = admin_add_own(sup);
+	struct admin_client *client = admin_add_own();
 
 	if (client) {
 		rule_check.client = client->id;
