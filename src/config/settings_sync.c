@@ -166,11 +166,18 @@ static void finish(const char *error)
 	start_next();
 }
 
-static void on_recorded(void *arg)
+static int do_nothing(struct disk_job *job)
+{
+	(void)job;
+	return 0;
+}
+
+static void on_recorded(struct disk_job *job, int result)
 {
 	char reason[SETTINGS_REASON_MAX];
 
-	(void)arg;
+	(void)job;
+	(void)result;
 	replicated_users_on_saved(node);
 	finish(change->kind == CHANGE_REWRITE ? config_report_unsaved(node, reason) : NULL);
 }
@@ -179,9 +186,17 @@ static void on_recorded(void *arg)
  * that does not respond delays the reply only for a while. */
 static void finish_when_recorded(void)
 {
+	/* It follows the writes of the state files in their queue. */
+	static struct disk_job barrier = { .what = "waiting",
+					   .run = do_nothing,
+					   .done = on_recorded,
+					   .timed_out = disk_give_up,
+					   .timeout_ms = RECORD_MS,
+					   .owner = &barrier };
+
 	replicated_users_commit(node, &next.users.patch, &change->accepted, change->was_missed);
 	settings_send_converge(node);
-	disk_barrier(DISK_STATE, RECORD_MS, on_recorded, NULL);
+	disk_submit(DISK_STATE, &barrier);
 }
 
 static void end_proposal(bool is_accepted)

@@ -26,8 +26,7 @@ enum {
 };
 
 static struct {
-	struct disk_job job; /* opens the WAL directory for the next agent */
-	bool is_starting;    /* that job is under way */
+	bool is_starting; /* the WAL directory is being opened for it */
 	bool has_yielded;
 	uint64_t started_ms;
 	struct channel channel;
@@ -162,18 +161,13 @@ static void ask_for_syncs(const struct node *node)
 		role_wake(node, ROLE_WORKER, s);
 }
 
-static int open_wal_directory(struct disk_job *job)
+static int open_wal_directory(const struct node *node)
 {
-	const struct node *node = agent.node;
-
-	(void)job;
 	return log_open_name(node->dir_fd, logswitch_dir(), O_RDONLY | O_DIRECTORY);
 }
 
-static void on_directory_opened(struct disk_job *job, int dir)
+static void on_directory_opened(const struct node *node, int dir)
 {
-	const struct node *node = agent.node;
-	(void)job;
 	/* The WAL may have been switched meanwhile, or the node may have stopped. */
 	const bool is_wanted = agent.order.log == logswitch.number && !agent.has_finished &&
 			       !node->is_now && (agent.order.is_last || agent.finish_ms == 0);
@@ -214,10 +208,8 @@ static void start(const struct node *node, uint64_t key)
 					       .key = key };
 	agent.needs_stand_in = false;
 	agent.is_starting = true;
-	agent.job = (struct disk_job){ .what = "opening the WAL directory",
-				       .run = open_wal_directory,
-				       .done = on_directory_opened };
-	disk_submit(DISK_DATA, &agent.job);
+	disk_call(DISK_DATA, node, "opening the WAL directory", open_wal_directory,
+		  on_directory_opened);
 }
 
 bool escrow_is_idle(void)

@@ -30,8 +30,7 @@ enum {
 };
 
 static struct {
-	/* At the stop of a member: finds out whether anything was ever written to its WAL. */
-	struct disk_job inspection;
+	/* At the stop of a member: whether anything was ever written to its WAL. */
 	enum { WAL_UNKNOWN, WAL_INSPECTED, WAL_UNUSED, WAL_USED } wal;
 	uint32_t client_of; /* the proxy that asked for this exporter */
 	uint32_t client_generation;
@@ -42,7 +41,6 @@ static struct {
 	bool is_snapshot; /* the exporter reads the files of snapshots.c */
 	bool is_cancelled;
 	bool is_last; /* it writes dbfilename after the workers have stopped */
-	const struct node *node;
 } exports;
 
 static struct node_exports *words(const struct node *node)
@@ -71,21 +69,20 @@ uint64_t exports_buffer_bytes(const struct node *node)
 
 /* ---- the end -------------------------------------------------------------------------------- */
 
-static void release_files(const struct node *node)
+static void release_files(struct ev_loop *loop)
 {
 	if (exports.hold < 0)
 		return;
-	ev_io_stop(node->loop, &exports.opened);
+	ev_io_stop(loop, &exports.opened);
 	close(exports.hold);
 	exports.hold = -1;
 }
 
 static void on_opened(struct ev_loop *loop, ev_io *w, int events)
 {
-	(void)loop;
 	(void)events;
 	(void)w;
-	release_files(exports.node);
+	release_files(loop);
 }
 
 static void note_end(const struct node *node, bool is_good)
@@ -122,7 +119,7 @@ static void on_death(const struct service *s)
 		log_error("the exporter (pid %d) was killed by signal %d; the dataset is not "
 			  "affected",
 			  (int)s->pid, s->signal);
-	release_files(node);
+	release_files(node->loop);
 	if (!is_good && exports.saves != 0 && has_lost_proxy(node))
 		exports.saves = 0; /* the save stays due, so the next proxy asks for it */
 	note_end(node, is_good);
@@ -249,7 +246,7 @@ static void abandon(const struct node *node)
 	log_warn("export: pid %d cannot get the end of the WAL; sending SIGKILL",
 		 (int)service_pid(SERVICE_EXPORTER));
 	service_abandon(SERVICE_EXPORTER);
-	release_files(node);
+	release_files(node->loop);
 	note_end(node, false);
 }
 
@@ -343,17 +340,13 @@ void exports_cancel(void)
 	service_signal(SERVICE_EXPORTER, SIGKILL);
 }
 
-static int inspect_wal(struct disk_job *job)
+static int inspect_wal(const struct node *node)
 {
-	(void)job;
-	return loader_wal_is_unused(exports.node->dir_fd);
+	return loader_wal_is_unused(node->dir_fd);
 }
 
-static void on_inspected(struct disk_job *job, int is_unused)
+static void on_inspected(const struct node *node, int is_unused)
 {
-	const struct node *node = exports.node;
-
-	(void)job;
 	exports.wal = is_unused > 0 ? WAL_UNUSED : WAL_USED;
 	node->hooks->helper_ended(node);
 }
@@ -375,10 +368,7 @@ bool exports_finish(const struct node *node)
 		return false;
 	if (cluster_mode(&node->settings).is_member && exports.wal == WAL_UNKNOWN) {
 		exports.wal = WAL_INSPECTED;
-		exports.inspection = (struct disk_job){ .what = "reading the WAL",
-							.run = inspect_wal,
-							.done = on_inspected };
-		disk_submit(DISK_DATA, &exports.inspection);
+		disk_call(DISK_DATA, node, "reading the WAL", inspect_wal, on_inspected);
 	}
 	if (exports.wal == WAL_INSPECTED)
 		return true;
@@ -399,7 +389,6 @@ bool exports_finish(const struct node *node)
 
 void exports_open(const struct node *node)
 {
-	exports.node = node;
 	exports.hold = -1;
 	/* An earlier supervisor's has ended with it. */
 	atomic_store_explicit(&words(node)->begun_ms, 0, memory_order_relaxed);

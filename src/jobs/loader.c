@@ -20,8 +20,6 @@
 #include "jobs-local.h"
 
 static struct {
-	struct disk_job commit;
-	const struct node *node;
 	struct buf path; /* empty: no Redis files are left to load */
 	bool is_started;
 	uint64_t crashes_before;
@@ -290,17 +288,13 @@ static void refuse(const struct node *node, const char *why)
 	node->hooks->stop(node);
 }
 
-static int commit_wal(struct disk_job *job)
+static int commit_wal(const struct node *node)
 {
-	(void)job;
-	return loader_wal_commit(loader.node->dir_fd);
+	return loader_wal_commit(node->dir_fd);
 }
 
-static void on_committed(struct disk_job *job, int err)
+static void on_committed(const struct node *node, int err)
 {
-	const struct node *node = loader.node;
-
-	(void)job;
 	if (err != 0) {
 		refuse(node, strerror(-err));
 		return;
@@ -313,20 +307,6 @@ static void on_committed(struct disk_job *job, int err)
 		node->hooks->loaded(node);
 }
 
-static void commit(const struct node *node)
-{
-	struct disk_job *job = &loader.commit;
-
-	loader.node = node;
-	*job = (struct disk_job){ .what = "completing the load",
-				  .run = commit_wal,
-				  .done = on_committed };
-	if (logswitch_has_all())
-		disk_submit(DISK_DATA, job);
-	else
-		on_committed(job, 0);
-}
-
 static void on_death(const struct service *s)
 {
 	if (s->node->is_stopping)
@@ -337,8 +317,10 @@ static void on_death(const struct service *s)
 		refuse(s->node, "see the messages above");
 	else if (crashes_total(s->node) != loader.crashes_before)
 		refuse(s->node, "a process crashed during the load");
+	else if (logswitch_has_all())
+		disk_call(DISK_DATA, s->node, "completing the load", commit_wal, on_committed);
 	else
-		commit(s->node);
+		on_committed(s->node, 0);
 }
 
 const struct service_calls loader_calls = { .on_exit = on_death };

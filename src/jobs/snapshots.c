@@ -42,7 +42,6 @@ enum stage {
 };
 
 static struct {
-	struct disk_job closing;
 	bool is_saved, retires_wal; /* CLOSING: the outcome, and the job's task */
 	struct snapshot_files files;
 	enum stage stage;
@@ -63,7 +62,6 @@ static struct {
 	bool is_client_shutdown, has_finished;
 	uint32_t shutdown_flags;
 	enum stop_save stop_save;
-	const struct node *node;
 } snapshot;
 
 static struct node_snapshots *words(const struct node *node)
@@ -149,19 +147,13 @@ static void record_save(const struct node *node, bool is_good)
 }
 
 /* A WAL that was turned off is the newest data on disk only until a save succeeds. */
-static int retire_wal(struct disk_job *job)
+static int retire_wal(const struct node *node)
 {
-	const struct node *node = snapshot.node;
-
-	(void)job;
 	return snapshot.retires_wal ? loader_wal_retire(node->dir_fd, node->dir) : 0;
 }
 
-static void on_closed(struct disk_job *job, int err)
+static void on_closed(const struct node *node, int err)
 {
-	const struct node *node = snapshot.node;
-
-	(void)job;
 	if (err != 0)
 		log_warn("cannot rename the outdated %s/" LOG_DIR ": %s", node->dir,
 			 strerror(-err));
@@ -171,16 +163,13 @@ static void on_closed(struct disk_job *job, int err)
 }
 
 /* The save is reported once the disk has done this and all earlier jobs. */
-static void close_save(bool is_good)
+static void close_save(const struct node *node, bool is_good)
 {
 	snapshot.stage = STAGE_CLOSING;
 	snapshot.is_saved = is_good;
 	snapshot.retires_wal = is_good && logswitch.state == LOGSWITCH_OFF &&
 			       logswitch.number == snapshot.wal_number;
-	snapshot.closing = (struct disk_job){ .what = "completing a save",
-					      .run = retire_wal,
-					      .done = on_closed };
-	disk_submit(DISK_DATA, &snapshot.closing);
+	disk_call(DISK_DATA, node, "completing a save", retire_wal, on_closed);
 }
 
 /* `why` is NULL on success. */
@@ -201,7 +190,7 @@ static void end(const struct node *node, const char *why)
 	close_orders();
 	snapshot.stage = STAGE_IDLE;
 	if (is_save)
-		close_save(!why);
+		close_save(node, !why);
 }
 
 /* ---- the stages ----------------------------------------------------------------------------- */
@@ -587,7 +576,6 @@ void snapshots_loaded(const struct node *node)
 
 void snapshots_open(const struct node *node)
 {
-	snapshot.node = node;
 	snapshot.orders = -1;
 	snapshot.had_files = faccessat(node->dir_fd, node->settings.dbfilename, F_OK, 0) == 0 ||
 			     logswitch_has_all() ||

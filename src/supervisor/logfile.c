@@ -45,23 +45,20 @@ void logfile_open(const struct node *node)
 }
 
 static struct {
-	struct disk_job job;
-	const struct node *node;
 	char path[sizeof(((struct settings *)NULL)->logfile)];
 	bool is_busy, is_failing;
 } check;
 
-static int reopen(struct disk_job *job)
+static int reopen(const struct node *node)
 {
-	(void)job;
+	(void)node;
 	return logfile_reopen(check.path);
 }
 
-static void on_checked(struct disk_job *job, int result)
+static void on_checked(const struct node *node, int result)
 {
 	struct role_status process;
 
-	(void)job;
 	check.is_busy = false;
 	if (result < 0 && !check.is_failing)
 		log_warn("cannot reopen the log file %s: %s; still writing to the old file",
@@ -69,8 +66,8 @@ static void on_checked(struct disk_job *job, int result)
 	check.is_failing = result < 0;
 	if (result <= 0)
 		return;
-	roles_each(process, i, check.node) role_send(check.node, process.role, process.index,
-						     CONTROL_STDERR, "", 0, STDERR_FILENO);
+	roles_each(process, i, node)
+		role_send(node, process.role, process.index, CONTROL_STDERR, "", 0, STDERR_FILENO);
 	for (enum service_id id = SERVICE_HTTP; id <= SERVICE_OTLP; id++)
 		service_restart(id, true); /* they inherit the new file */
 	log_info("reopened the log file %s", check.path);
@@ -80,11 +77,7 @@ void logfile_tick(const struct node *node)
 {
 	if (node->settings.logfile[0] == '\0' || check.is_busy)
 		return;
-	check.job = (struct disk_job){ .what = "reopening the log file",
-				       .run = reopen,
-				       .done = on_checked };
-	check.node = node;
 	check.is_busy = true;
 	memcpy(check.path, node->settings.logfile, sizeof(check.path));
-	disk_submit(DISK_LOGFILE, &check.job);
+	disk_call(DISK_LOGFILE, node, "reopening the log file", reopen, on_checked);
 }

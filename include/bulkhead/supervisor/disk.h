@@ -58,12 +58,17 @@ void disk_stop(void);
 /* Queues the job. Before disk_start() and after disk_stop(), runs it and calls `done` at once. */
 void disk_submit(enum disk_queue queue, struct disk_job *job);
 
+/* The same for a job without a timeout, an owner or data of its own. `run` may read only those
+ * members of the node that never change, and those that the caller keeps from changing. */
+typedef int (*disk_run_fn)(const struct node *node);
+typedef void (*disk_done_fn)(const struct node *node, int result);
+void disk_call(enum disk_queue queue, const struct node *node, const char *what, disk_run_fn run,
+	       disk_done_fn done);
+
 /* Cancels the owner's jobs that have not started. */
 void disk_cancel(const void *owner);
-
-/* Calls `done` once, from the event loop: when all earlier jobs of the queue have ended, or after
- * the timeout. */
-void disk_barrier(enum disk_queue queue, uint32_t timeout_ms, void (*done)(void *arg), void *arg);
+/* A `timed_out` that does this for the job's owner. */
+void disk_give_up(struct disk_job *job);
 
 /* Closes a file in the background. Closing a removed file frees its blocks, which takes time. */
 void disk_release(enum disk_queue queue, int fd);

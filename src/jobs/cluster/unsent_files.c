@@ -45,7 +45,6 @@ static struct {
 
 	/* One of these at a time: a survey, the exporter, or the job that follows it. */
 	bool is_busy;
-	struct disk_job job;
 	struct survey found, surveying;
 	uint64_t surveyed_ms;
 	bool has_news;                      /* links were made since the last survey began */
@@ -136,12 +135,10 @@ void unsent_files_take(const struct node *node, const struct role_status *from,
 
 /* ---- exporting them ---- */
 
-static void submit(const char *what, int (*run)(struct disk_job *job),
-		   void (*done)(struct disk_job *job, int result))
+static void submit(const char *what, disk_run_fn run, disk_done_fn done)
 {
 	unsent.is_busy = true;
-	unsent.job = (struct disk_job){ .what = what, .run = run, .done = done };
-	disk_submit(DISK_BULK, &unsent.job);
+	disk_call(DISK_BULK, unsent.node, what, run, done);
 }
 
 static void postpone_export(const char *error)
@@ -193,11 +190,10 @@ static int retire_links(int dir, const char *name)
 	return log_remove_tree(dir, path);
 }
 
-static int finish_export(struct disk_job *job)
+static int finish_export(const struct node *node)
 {
-	const int dir = openat(unsent.node->dir_fd, UNSENT_DIR, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	const int dir = openat(node->dir_fd, UNSENT_DIR, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 
-	(void)job;
 	if (dir < 0)
 		return -errno;
 	const int kept = keep_output(dir, unsent.found.unexported);
@@ -207,11 +203,11 @@ static int finish_export(struct disk_job *job)
 	return err != 0 ? err : kept;
 }
 
-static void on_export_finished(struct disk_job *job, int result)
+static void on_export_finished(const struct node *node, int result)
 {
 	const char *name = unsent.found.unexported;
 
-	(void)job;
+	(void)node;
 	if (result < 0) {
 		postpone_export(strerror(-result));
 		return;
@@ -262,14 +258,13 @@ static void start_exporter(const struct node *node)
 
 /* ---- what is there ---- */
 
-static int survey(struct disk_job *job)
+static int survey(const struct node *node)
 {
 	struct survey *s = &unsent.surveying;
-	const int fd = openat(unsent.node->dir_fd, UNSENT_DIR, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	const int fd = openat(node->dir_fd, UNSENT_DIR, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	DIR *dir = fd >= 0 ? fdopendir(fd) : NULL;
 	const int err = errno;
 
-	(void)job;
 	*s = (struct survey){ 0 };
 	if (dir == NULL) {
 		if (fd >= 0)
@@ -287,11 +282,8 @@ static int survey(struct disk_job *job)
 	return 0;
 }
 
-static void on_surveyed(struct disk_job *job, int result)
+static void on_surveyed(const struct node *node, int result)
 {
-	const struct node *node = unsent.node;
-
-	(void)job;
 	unsent.is_busy = false;
 	unsent.surveyed_ms = clock_mono_ms();
 	if (result != 0)
@@ -324,7 +316,7 @@ void unsent_files_open(const struct node *node)
 {
 	unsent.node = node;
 	remove_leftovers();
-	on_surveyed(NULL, survey(NULL));
+	on_surveyed(node, survey(node));
 }
 
 void unsent_files_tick(const struct node *node)

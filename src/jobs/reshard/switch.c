@@ -217,11 +217,6 @@ static void on_exchanged(struct disk_job *job, int result)
 	sw.exchanged = result;
 }
 
-static void on_exchange_timeout(struct disk_job *job)
-{
-	disk_cancel(job);
-}
-
 /* Freeing their page tables takes CPU time in proportion to the data. */
 static void defer_old_workers(const struct reshard *r)
 {
@@ -242,7 +237,7 @@ static void begin_commit(struct reshard *r)
 	sw.job = (struct disk_job){ .what = "replacing the WAL directory",
 				    .run = exchange_directories,
 				    .done = on_exchanged,
-				    .timed_out = on_exchange_timeout,
+				    .timed_out = disk_give_up,
 				    .timeout_ms = STAGE_MS,
 				    .owner = &sw.job };
 	if (r->has_wal)

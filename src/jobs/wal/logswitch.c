@@ -21,12 +21,6 @@ enum { SAVE_WAIT_MS = 3000 };
 
 static uint64_t delay_end_ms; /* monotonic; 0: no change waits for a save */
 
-/* The job that leads to the next state; there is at most one. */
-static struct {
-	struct disk_job job;
-	const struct node *node;
-} step;
-
 static void publish_state(const struct node *node, enum logswitch_state state)
 {
 	atomic_store_explicit(nodepage_wal_state(node),
@@ -42,31 +36,26 @@ static void set_state(const struct node *node, enum logswitch_state state)
 }
 
 /* The state stays as it is until `done` sets it. */
-static void submit(const struct node *node, const char *what, int (*run)(struct disk_job *job),
-		   void (*done)(struct disk_job *job, int err))
+static void submit(const struct node *node, const char *what, disk_run_fn run, disk_done_fn done)
 {
 	BH_ASSERT(!logswitch.is_busy);
 	logswitch.is_busy = true;
-	step.node = node;
-	step.job = (struct disk_job){ .what = what, .run = run, .done = done };
-	disk_submit(DISK_DATA, &step.job);
+	disk_call(DISK_DATA, node, what, run, done);
 }
 
 /* ---- directories ---------------------------------------------------------------------------- */
 
-static int remove_new(struct disk_job *job)
+static int remove_new(const struct node *node)
 {
-	(void)job;
-	return log_remove_new_dir(step.node->dir_fd);
+	return log_remove_new_dir(node->dir_fd);
 }
 
-static void on_removed(struct disk_job *job, int err)
+static void on_removed(const struct node *node, int err)
 {
-	(void)job;
 	BH_ASSERT(logswitch.state == LOGSWITCH_ABANDONED);
 	if (err != 0)
-		log_warn("cannot remove %s/%s", step.node->dir, LOG_NEW_DIR);
-	set_state(step.node, LOGSWITCH_OFF);
+		log_warn("cannot remove %s/%s", node->dir, LOG_NEW_DIR);
+	set_state(node, LOGSWITCH_OFF);
 }
 
 /* ---- the beginning -------------------------------------------------------------------------- */
@@ -94,22 +83,15 @@ static void begin(const struct node *node)
 		 node->dir, LOG_NEW_DIR);
 }
 
-static int prepare_wal(struct disk_job *job)
+static void on_prepared(const struct node *node, int err)
 {
-	(void)job;
-	return make_new(step.node);
-}
-
-static void on_prepared(struct disk_job *job, int err)
-{
-	(void)job;
 	if (err == 0) {
-		begin(step.node);
+		begin(node);
 	} else {
-		set_state(step.node, LOGSWITCH_OFF);
+		set_state(node, LOGSWITCH_OFF);
 		logswitch_give_up(-err);
 	}
-	logswitch_turn(step.node);
+	logswitch_turn(node);
 }
 
 void logswitch_give_up(int error)
@@ -153,21 +135,17 @@ static int make_it_count(const struct node *node)
 	return 0;
 }
 
-static int activate_wal(struct disk_job *job)
+static int activate_wal(const struct node *node)
 {
-	const int err = make_it_count(step.node);
+	const int err = make_it_count(node);
 
-	(void)job;
 	if (err == 0)
 		logswitch_set_dir(LOG_DIR);
 	return err;
 }
 
-static void on_activated(struct disk_job *job, int err)
+static void on_activated(const struct node *node, int err)
 {
-	const struct node *node = step.node;
-
-	(void)job;
 	BH_ASSERT(logswitch.state == LOGSWITCH_BEGINS);
 	if (err != 0) {
 		set_state(node, LOGSWITCH_BEGINS);
@@ -241,7 +219,7 @@ static void follow_setting(const struct node *node)
 	if (!is_wanted)
 		logswitch.error = 0;
 	if (is_wanted && logswitch.state == LOGSWITCH_OFF && logswitch.error == 0)
-		submit(node, "creating the WAL directories", prepare_wal, on_prepared);
+		submit(node, "creating the WAL directories", make_new, on_prepared);
 	if (logswitch.error != 0 && !logswitch.is_set_back) {
 		logswitch.is_set_back = true;
 		node->hooks->change_settings(node, WITHOUT_LOG, strlen(WITHOUT_LOG));

@@ -228,45 +228,40 @@ void disk_cancel(const void *owner)
 	pthread_mutex_unlock(&disk.mutex);
 }
 
-struct barrier {
+void disk_give_up(struct disk_job *job)
+{
+	disk_cancel(job->owner);
+}
+
+struct call {
 	struct disk_job job;
-	void (*done)(void *arg);
-	void *arg;
+	const struct node *node;
+	disk_run_fn run;
+	disk_done_fn done;
 };
 
-static int do_nothing(struct disk_job *job)
+static int run_call(struct disk_job *job)
 {
-	(void)job;
-	return 0;
+	const struct call *c = (struct call *)job;
+
+	return c->run(c->node);
 }
 
-static void on_barrier_done(struct disk_job *job, int result)
+static void on_called(struct disk_job *job, int result)
 {
-	struct barrier *b = (struct barrier *)job;
+	struct call *c = (struct call *)job;
 
-	(void)result;
-	b->done(b->arg);
-	mem_free(b);
+	c->done(c->node, result);
+	mem_free(c);
 }
 
-static void on_barrier_timeout(struct disk_job *job)
+void disk_call(enum disk_queue queue, const struct node *node, const char *what, disk_run_fn run,
+	       disk_done_fn done)
 {
-	disk_cancel(job);
-}
+	struct call *c = mem_alloc(sizeof(*c));
 
-void disk_barrier(enum disk_queue queue, uint32_t timeout_ms, void (*done)(void *arg), void *arg)
-{
-	struct barrier *b = mem_alloc(sizeof(*b));
-
-	*b = (struct barrier){ .job = { .what = "waiting",
-					.run = do_nothing,
-					.done = on_barrier_done,
-					.timed_out = on_barrier_timeout,
-					.timeout_ms = timeout_ms,
-					.owner = b },
-			       .done = done,
-			       .arg = arg };
-	disk_submit(queue, &b->job);
+	*c = (struct call){ { .what = what, .run = run_call, .done = on_called }, node, run, done };
+	disk_submit(queue, &c->job);
 }
 
 struct release {

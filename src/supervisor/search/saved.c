@@ -22,8 +22,7 @@ static uint64_t awaited_until_ms; /* 0: nobody waits for that save */
 
 /* An empty file on the disk, opened early so that no restart waits for that. */
 static struct {
-	struct disk_job job;
-	int dir_fd, fd;
+	int fd;
 	bool was_tried;
 } next = { .fd = -1 };
 
@@ -37,21 +36,20 @@ void saved_indexes_adopt(void)
 	file = fdstore_take(NAME);
 }
 
-static int open_next(struct disk_job *job)
+static int open_next(const struct node *node)
 {
-	const int fd = openat(next.dir_fd, NAME,
+	const int fd = openat(node->dir_fd, NAME,
 			      O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
 
-	(void)job;
-	if (fd < 0 || unlinkat(next.dir_fd, NAME, 0) == 0)
+	if (fd < 0 || unlinkat(node->dir_fd, NAME, 0) == 0)
 		return fd < 0 ? -errno : fd;
 	close(fd);
 	return -EIO;
 }
 
-static void on_opened(struct disk_job *job, int result)
+static void on_opened(const struct node *node, int result)
 {
-	(void)job;
+	(void)node;
 	next.fd = result;
 }
 
@@ -60,10 +58,7 @@ void saved_indexes_prepare(const struct supervisor *sup)
 	if (next.was_tried || !belongs_on_disk(&sup->node.settings))
 		return;
 	next.was_tried = true;
-	next.dir_fd = sup->node.dir_fd;
-	next.job =
-		(struct disk_job){ .what = "opening " NAME, .run = open_next, .done = on_opened };
-	disk_submit(DISK_BULK, &next.job);
+	disk_call(DISK_BULK, &sup->node, "opening " NAME, open_next, on_opened);
 }
 
 static int take_new_file(const struct settings *s)
