@@ -238,16 +238,13 @@ void escrow_yield(void)
  * proxy that dies later. */
 static bool is_published(const struct node *node, uint64_t key)
 {
-	const struct proxypage *pages[BH_PROXIES_MAX];
 	uint64_t live = 0;
 	unsigned slot;
 
-	for (uint32_t i = 0; i < node->proxies; i++) {
-		pages[i] = node->proxy_page[i];
+	for (uint32_t i = 0; i < node->proxies; i++)
 		live |= (uint64_t)role_status(node, ROLE_PROXY, i).is_granted << i;
-	}
-	return key <= bakery_bound(pages, node->proxies) &&
-	       bakery_settled(pages, node->proxies, live, key, &slot);
+	return key <= bakery_bound(node->proxy_page, node->proxies) &&
+	       bakery_settled(node->proxy_page, node->proxies, live, key, &slot);
 }
 
 /* The key up to which the shard needs a new escrow; 0: it needs none. One that has paid what it

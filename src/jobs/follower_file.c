@@ -161,14 +161,11 @@ void follower_file_note_role(const struct node *node)
  * import, cannot be promoted. */
 static bool note_replicas(const struct node *node)
 {
-	const struct proxypage *pages[BH_PROXIES_MAX];
-	const struct feed_node feed = { .proxies = pages, .proxy_count = node->proxies };
+	const struct feed_node feed = { .proxies = node->proxy_page, .proxy_count = node->proxies };
 	char address[FEED_HOST_MAX + sizeof(" 4294967295")];
 	struct feed_replica r;
 	bool has_changed = false;
 
-	for (uint32_t i = 0; i < node->proxies; i++)
-		pages[i] = node->proxy_page[i];
 	for (unsigned at = 0; feed_next_replica(&feed, &at, &r);) {
 		if (r.state < FEED_COPYING || r.port == 0)
 			continue;

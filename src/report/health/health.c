@@ -195,12 +195,9 @@ static void check_disk(struct health *h)
 
 static void check_redis_replicas(const struct node *node, struct health *h)
 {
-	const struct proxypage *pages[BH_PROXIES_MAX];
-	const struct feed_node feed = { .proxies = pages, .proxy_count = node->proxies };
+	const struct feed_node feed = { .proxies = node->proxy_page, .proxy_count = node->proxies };
 	struct feed_replica r;
 
-	for (uint32_t i = 0; i < node->proxies; i++)
-		pages[i] = node->proxy_page[i];
 	for (unsigned at = 0; feed_next_replica(&feed, &at, &r);) {
 		if (r.problem[0] != '\0')
 			health_add(h, HEALTH_REDIS_REPLICA_BEHIND, r.problem,
@@ -471,14 +468,10 @@ static void check_import(const struct node_import *import, struct health *h)
 
 static void check_replicas(const struct node *node, struct health *h)
 {
-	unsigned good =
-		gossippage_good_peers(node->gossip_page, &node->settings, clock_mono_ms(), NULL);
+	const unsigned good =
+		gossippage_good_peers(node->gossip_page, &node->settings, clock_mono_ms(), NULL) +
+		feed_good_replicas(node->proxy_page, node->proxies, &node->settings);
 
-	for (uint32_t i = 0; i < node->proxies; i++) {
-		const struct proxypage *page = node->proxy_page[i];
-
-		good += feed_good_replicas(&page, 1, &node->settings);
-	}
 	if (good < settings_min_replicas(&node->settings))
 		health_add(h, HEALTH_TOO_FEW_REPLICAS,
 			   amount(good, "connected and up to date").text,

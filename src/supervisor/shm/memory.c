@@ -104,22 +104,20 @@ static uint64_t segment_bytes(int fd)
 	return fstat(fd, &st) == 0 ? (uint64_t)st.st_blocks * STAT_BLOCK_BYTES : 0;
 }
 
-#define PAGE_WORD(sup, shard, field) \
-	segments_read_word(sup, shard, offsetof(struct shardpage, field))
-
 static void add_shard(const struct supervisor *sup, uint32_t i, struct figures *f)
 {
+	const struct shardpage *header = node_shard_page(&sup->node, i);
 	uint64_t arena = segment_bytes(sup->segments.shard[i].arena);
 	uint64_t page = segment_bytes(sup->segments.shard[i].page);
-	uint64_t data = PAGE_WORD(sup, i, usage.data_bytes);
-	uint64_t recent = PAGE_WORD(sup, i, claim.recent_bytes);
+	uint64_t data = header->usage.data_bytes;
+	uint64_t recent = header->claim.recent_bytes;
 	uint64_t not_data = arena > data ? arena - data : 0;
-	uint64_t loan = f->has_process[i] ? PAGE_WORD(sup, i, claim.loan_bytes) : 0;
+	uint64_t loan = f->has_process[i] ? header->claim.loan_bytes : 0;
 
 	f->data_of_shard[i] = data;
 	f->data += data;
-	f->overhead += PAGE_WORD(sup, i, claim.overhead_bytes);
-	f->stuck += PAGE_WORD(sup, i, claim.stuck_bytes);
+	f->overhead += header->claim.overhead_bytes;
+	f->stuck += header->claim.stuck_bytes;
 	/* A shard that recovers keeps its former figure. */
 	f->promised += data - MIN(data, arena);
 	f->of_holder[i] += arena + page;
@@ -274,10 +272,11 @@ static void publish_transient(const struct supervisor *sup, const struct figures
 	uint64_t bytes = f->of_proxies + f->of_searches + f->requests, running = 0;
 
 	for (uint32_t i = 0; i < sup->node.shards; i++) {
-		uint64_t turns = PAGE_WORD(sup, i, stats.loop_turns);
+		const struct shardpage *header = node_shard_page(&sup->node, i);
+		uint64_t turns = header->stats.loop_turns;
 
 		if (turns != between[i].loop_turns || f->of_shard[i] < between[i].bytes ||
-		    PAGE_WORD(sup, i, open_link) == UINT64_MAX)
+		    header->open_link == UINT64_MAX)
 			between[i].bytes = f->of_shard[i];
 		between[i].loop_turns = turns;
 		bytes += between[i].bytes;
@@ -423,10 +422,11 @@ static uint64_t reclaim_steps(const struct supervisor *sup)
 {
 	uint64_t steps = 0;
 
-	for (uint32_t i = 0; i < sup->node.shards; i++)
-		steps +=
-			segments_read_word(sup, i, offsetof(struct shardpage, stats.evicted_keys)) +
-			segments_read_word(sup, i, offsetof(struct shardpage, stats.defrag_hits));
+	for (uint32_t i = 0; i < sup->node.shards; i++) {
+		const struct shard_stats *stats = &node_shard_page(&sup->node, i)->stats;
+
+		steps += stats->evicted_keys + stats->defrag_hits;
+	}
 	return steps;
 }
 

@@ -256,42 +256,27 @@ static void restore_losses(const struct segments *seg)
 	munmap(page, GOSSIPPAGE_BYTES);
 }
 
-/* These hold nothing that must survive the supervisor, so the service manager gets no copy. */
-static void create_gossip_segments(struct supervisor *sup)
+/* Creates the page and the crash page of gossip or search, and returns the former. They hold
+ * nothing that must survive the supervisor, so the service manager gets no copy. */
+static const void *create_pages(struct slot *slot, uint64_t bytes, int *fd, int *fd_ro)
 {
-	struct segments *seg = &sup->segments;
-	int err = segments_create_pair("gossippage-0", GOSSIPPAGE_BYTES, &seg->gossip,
-				       &seg->gossip_ro);
+	const char *role = role_name(slot->role);
+	char name[NAME_BYTES];
 	int ro = -1;
 
-	if (err == 0)
-		err = segments_create_pair("crash-gossip-0", CRASHPAGE_BYTES,
-					   &sup->gossip.crashpage_fd, &ro);
-	if (err != 0)
-		fatal(EX_OSERR, "cannot create the shared segments of gossip: %s", strerror(-err));
-	sup->node.gossip_page = must_map(seg->gossip_ro, GOSSIPPAGE_BYTES, false, "gossip page");
-	restore_losses(seg);
-	seg->gossip_bell = must_create_bell();
-	sup->gossip.crashpage = must_map(ro, CRASHPAGE_BYTES, false, "crash page");
-	close(ro);
-}
+	snprintf(name, sizeof(name), "%spage-0", role);
+	int err = segments_create_pair(name, bytes, fd, fd_ro);
 
-/* Likewise. */
-static void create_search_segments(struct supervisor *sup)
-{
-	struct segments *seg = &sup->segments;
-	int err = segments_create_pair("searchpage-0", SEARCHPAGE_BYTES, &seg->search,
-				       &seg->search_ro);
-	int ro = -1;
-
+	snprintf(name, sizeof(name), "crash-%s-0", role);
 	if (err == 0)
-		err = segments_create_pair("crash-search-0", CRASHPAGE_BYTES,
-					   &sup->search.crashpage_fd, &ro);
+		err = segments_create_pair(name, CRASHPAGE_BYTES, &slot->crashpage_fd, &ro);
 	if (err != 0)
-		fatal(EX_OSERR, "cannot create the shared segments of search: %s", strerror(-err));
-	sup->node.search_page = must_map(seg->search_ro, SEARCHPAGE_BYTES, false, "search page");
-	sup->search.crashpage = must_map(ro, CRASHPAGE_BYTES, false, "crash page");
+		fatal(EX_OSERR, "cannot create the shared segments of %s: %s", role,
+		      strerror(-err));
+	slot->crashpage = must_map(ro, CRASHPAGE_BYTES, false, "crash page");
 	close(ro);
+	snprintf(name, sizeof(name), "%s page", role);
+	return must_map(*fd_ro, bytes, false, name);
 }
 
 void segments_open(struct supervisor *sup, bool (*keeps_link)(const struct slot *proxy))
@@ -312,9 +297,14 @@ void segments_open(struct supervisor *sup, bool (*keeps_link)(const struct slot 
 		have_shard(sup, i);
 	for (uint32_t i = 0; i < sup->node.proxies; i++)
 		have_proxy(sup, i, keeps_link(&sup->proxy[i]));
-	if (sup->node.has_gossip)
-		create_gossip_segments(sup);
-	create_search_segments(sup);
+	if (sup->node.has_gossip) {
+		sup->node.gossip_page =
+			create_pages(&sup->gossip, GOSSIPPAGE_BYTES, &seg->gossip, &seg->gossip_ro);
+		restore_losses(seg);
+		seg->gossip_bell = must_create_bell();
+	}
+	sup->node.search_page =
+		create_pages(&sup->search, SEARCHPAGE_BYTES, &seg->search, &seg->search_ro);
 }
 
 /* ---- handing out -------------------------------------------------------------------------- */
@@ -619,16 +609,6 @@ void segments_drop_requests(struct supervisor *sup, uint32_t slot, struct reques
 	close(req->fd);
 	close(req->fd_ro);
 	*req = (struct request_generation){ 0 };
-}
-
-uint64_t segments_read_word(const struct supervisor *sup, uint32_t shard, off_t offset)
-{
-	uint64_t word;
-
-	return pread(sup->segments.shard[shard].page_ro, &word, sizeof(word), offset) ==
-			       sizeof(word)
-		       ? word
-		       : 0;
 }
 
 static struct shardpage *shard_pages[BH_SHARDS_MAX];

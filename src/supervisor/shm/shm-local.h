@@ -94,9 +94,6 @@ void segments_note_death(struct supervisor *sup, uint32_t slot,
 /* The supervisor's hold on a drained request segment ends. */
 void segments_drop_requests(struct supervisor *sup, uint32_t slot, struct request_generation *req);
 
-/* A counter in a shard's page, which its worker may be changing; 0 if it cannot be read. */
-uint64_t segments_read_word(const struct supervisor *sup, uint32_t shard, off_t offset);
-
 /* Exchanges the set with the node's shards, which have no workers, and sets node->shards. Call it
  * before the node page names the new set. */
 void shard_set_exchange(struct supervisor *sup, struct shard_set *set);

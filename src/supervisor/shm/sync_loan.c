@@ -26,8 +26,7 @@ static bool is_syncing(const struct gossippage *page)
 static bool is_gated(const struct supervisor *sup)
 {
 	for (uint32_t i = 0; i < sup->node.shards; i++) {
-		if (segments_read_word(sup, i, offsetof(struct shardpage, gate.is_closed)) &
-		    GATE_MERGING)
+		if (node_shard_page(&sup->node, i)->gate.is_closed & GATE_MERGING)
 			return true;
 	}
 	return false;

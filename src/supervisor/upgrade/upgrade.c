@@ -36,7 +36,6 @@
 #include "bulkhead/config/start.h"
 #include "bulkhead/config/upgrade.h"
 #include "bulkhead/ipc/admin.h"
-#include "bulkhead/ipc/region.h"
 #include "bulkhead/ipc/saved_users.h"
 #include "bulkhead/ipc/staged_restore.h"
 #include "bulkhead/ipc/shardpage.h"
@@ -342,11 +341,9 @@ static bool is_wal_complete(const struct supervisor *sup)
 	bool is_complete = logswitch_has_all();
 
 	for (uint32_t i = 0; i < sup->node.shards && is_complete; i++) {
-		struct shardpage *page =
-			region_map(sup->segments.shard[i].page_ro, 0, SHARDPAGE_UNDO_OFFSET, false);
+		const struct log_words *log = &node_shard_page(&sup->node, i)->log;
 
-		is_complete = page && page->log.is_complete && page->log.error == 0;
-		region_unmap(page, SHARDPAGE_UNDO_OFFSET);
+		is_complete = log->is_complete && log->error == 0;
 	}
 	return is_complete;
 }
