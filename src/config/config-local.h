@@ -68,22 +68,6 @@ bool config_differs(const struct settings *a, const struct settings *b, enum set
 bool config_is_overridden(const struct settings *base, const struct settings *running,
 			  enum settings_id id);
 
-/* ---- pending_edits.c ---- */
-
-/* Keeps CONFIG REWRITE and ACL SAVE from erasing edits that the node has not read yet. They write
- * the running values with those edits applied, so the next reload or start finds the same edits.
- * Both functions are pure, and append to `names` what they keep, each after a space. */
-
-/* Applies to `running` the settings in which the configuration file has changed since `base`,
- * except those that a command has changed too. Returns false if the result could not start. */
-bool pending_edits_keep_settings(const struct settings *base, const struct settings *files,
-				 struct settings *running, struct buf *names,
-				 char reason[SETTINGS_REASON_MAX]);
-
-/* The same for users, whose parts merge as in a reload. `history` is as in struct config_inputs. */
-void pending_edits_keep_users(const struct buf *base, const struct buf *files,
-			      const struct buf *history, struct buf *running, struct buf *names);
-
 /* ---- options.c: the command line, and the files that it names ---- */
 
 /* Defaults, then the file, the environment and the command line, then what depends on the machine;
@@ -206,17 +190,6 @@ bool certificates_secret_would_change(void);
 
 /* Takes the outcome of a CHANGE_RENEWAL; `error` is NULL on success. */
 void renewal_done(const char *error);
-
-/* ---- cluster_secret.c ---- */
-
-/* The secret that authenticates peers. It reaches the gossip process in a credentials bundle of
- * its own, so that no other role sees it and gossip gets no private key that it does not need. */
-
-bool cluster_secret_is_used(const struct settings *s);
-
-/* Returns a bundle, or -1 with the cause in `error`. A relative path is in `dir`. */
-int cluster_secret_bundle(const struct settings *s, const char *dir,
-			  char error[CREDENTIALS_ERROR_MAX]);
 
 /* ---- replicated_users.c ---- */
 

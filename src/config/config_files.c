@@ -32,6 +32,73 @@ struct file_job {
 	struct buf error;
 };
 
+/* ---- pending edits ---- */
+
+/* CONFIG REWRITE and ACL SAVE must not erase edits that the node has not read yet. They write the
+ * running values with those edits applied, so the next reload or start finds the same edits. These
+ * functions are pure, and append to `names` what they keep, each after a space. */
+
+static bool is_edited(const struct settings *base, const struct settings *files,
+		      enum settings_id id)
+{
+	char before[SETTINGS_VALUE_MAX], now[SETTINGS_VALUE_MAX];
+
+	return ((base->sources[id] | files->sources[id]) & ~SETTING_FROM_FILE) == 0 &&
+	       strcmp(config_value(base, id, before), config_value(files, id, now)) != 0;
+}
+
+/* Applies to `running` the settings in which the configuration file has changed since `base`,
+ * except those that a command has changed too. Returns false if the result could not start. */
+static bool keep_edited_settings(const struct settings *base, const struct settings *files,
+				 struct settings *running, struct buf *names,
+				 char reason[SETTINGS_REASON_MAX])
+{
+	char value[SETTINGS_VALUE_MAX], cause[SETTINGS_REASON_MAX];
+	bool has_edits = false;
+
+	for (enum settings_id id = 0; id < SETTINGS_COUNT; id++) {
+		if (!is_edited(base, files, id) || config_differs(base, running, id) ||
+		    !settings_set(running, settings_name(id), config_value(files, id, value),
+				  cause))
+			continue;
+		buf_printf(names, " %s", settings_name(id));
+		has_edits = true;
+	}
+	explicit_bzero(value, sizeof(value));
+	const int id = has_edits ? settings_check(files, running, cause) : -1;
+
+	if (id >= 0)
+		snprintf(reason, SETTINGS_REASON_MAX,
+			 "an edit of the file conflicts with a value set at run time: %s: %.150s",
+			 settings_name((enum settings_id)id), cause);
+	return id < 0;
+}
+
+/* The same for users, whose parts merge as in a reload. `history` is as in struct config_inputs. */
+static void keep_edited_users(const struct buf *base, const struct buf *files,
+			      const struct buf *history, struct buf *running, struct buf *names)
+{
+	struct buf edits = { 0 }, patch = { 0 };
+	struct users_entry user;
+
+	users_text_diff(base, files, &edits);
+	for (size_t at = 0; users_text_next(&edits, &at, &user);) {
+		const struct user_edit edit = { .name = user.name,
+						.base = base,
+						.running = running,
+						.files = files,
+						.history = history,
+						.is_default = users_is_default(&user.name),
+						.keeps_auth = history != NULL };
+
+		(void)resolve_user(&edit, &patch);
+		buf_printf(names, " user:%.*s", (int)user.name.len, user.name.ptr);
+	}
+	users_text_apply(running, &patch);
+	buf_free(&edits);
+	buf_free(&patch);
+}
+
 /* ---- on the disk thread --------------------------------------------------------------------- */
 
 static bool load_users(struct file_job *t)
@@ -73,9 +140,9 @@ static void keep_user_edits(struct file_job *t, const char *source, const struct
 	struct settings given = t->given;
 
 	if (users_load(&given, source, lines, NULL, &files, &errors))
-		pending_edits_keep_users(&t->base_users, &files,
-					 config_replicates_users(&given) ? &t->history : NULL,
-					 &t->written_users, &t->kept);
+		keep_edited_users(&t->base_users, &files,
+				  config_replicates_users(&given) ? &t->history : NULL,
+				  &t->written_users, &t->kept);
 	settings_wipe(&given);
 	buf_free(&files);
 	buf_free(&errors);
@@ -92,7 +159,7 @@ static bool keep_edits(struct file_job *t, struct settings *written,
 	if (may_have_edits(options_config_path()) && options_read(&files, &lines, &errors)) {
 		settings_resolve(&files);
 		ulimits_limit_maxclients(&files);
-		fits = pending_edits_keep_settings(&t->given, &files, written, &t->kept, reason);
+		fits = keep_edited_settings(&t->given, &files, written, &t->kept, reason);
 		if (!t->settings.aclfile[0])
 			keep_user_edits(t, options_config_path(), &lines);
 	}

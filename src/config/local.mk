@@ -1,14 +1,12 @@
 # config: settings and users. Part of bulkheadd.
 src_supervisor_libsupervisor_a_SOURCES += \
 	src/config/certificates.c \
-	src/config/cluster_secret.c \
 	src/config/config_files.c \
 	src/config/config_report.c \
 	src/config/dropped_edits.c \
 	src/config/options.c \
 	src/config/overrides.c \
 	src/config/password.c \
-	src/config/pending_edits.c \
 	src/config/profile.c \
 	src/config/replicated_users.c \
 	src/config/resolve.c \

@@ -257,14 +257,4 @@ int snapshot_files_pack(const struct snapshot_files *files);
 /* Returns the bytes of memory that the files take. */
 uint64_t snapshot_files_memory(const struct snapshot_files *files);
 
-/* ---- balance/cpu_time.c ---- */
-
-/* CPU time as the kernel counts it. Supervisor only; procfs does not block. */
-
-/* Returns the time that all threads of the process have run, or 0 if there is no such process. */
-uint64_t cpu_time_used_us(pid_t pid);
-
-/* Returns the idle time of the CPUs that this process may run on, or 0 if /proc does not tell. */
-uint64_t cpu_time_idle_us(void);
-
 #endif

@@ -2,7 +2,6 @@
 src_supervisor_libsupervisor_a_SOURCES += \
 	src/jobs/archiver.c \
 	src/jobs/balance/balancer.c \
-	src/jobs/balance/cpu_time.c \
 	src/jobs/balance/packing.c \
 	src/jobs/cluster/former_names.c \
 	src/jobs/cluster/import_lease.c \

@@ -14,7 +14,6 @@ src_supervisor_libsupervisor_a_SOURCES += \
 	src/report/metrics/exposition.c \
 	src/report/metrics/hotkeys.c \
 	src/report/metrics/key_families.c \
-	src/report/metrics/spans.c \
 	src/report/monitor.c \
 	src/report/search_report.c \
 	src/report/slot_report.c \

@@ -9,6 +9,7 @@
 
 #include "bulkhead/base/log.h"
 #include "bulkhead/ipc/monitor.h"
+#include "bulkhead/ipc/proxypage.h"
 #include "bulkhead/supervisor/service.h"
 
 #include "report-local.h"
@@ -23,6 +24,48 @@ static struct monitor {
 	struct buf answer;
 	size_t sent; /* of the answer */
 } monitors[SERVICE_OTLP - SERVICE_HTTP + 1];
+
+/* ---- the proxies' spans (ipc/spans.h) ---- */
+
+static uint64_t next_span[BH_PROXIES_MAX]; /* the first that was not read yet */
+
+/* Skips the proxies' present spans, which an earlier supervisor has passed on. */
+static void spans_open(const struct node *node)
+{
+	for (uint32_t i = 0; i < node->proxies; i++)
+		next_span[i] = atomic_load(&node->proxy_page[i]->spans.count);
+}
+
+/* Returns how many were overwritten. Whatever the proxy claims, at most one ring is copied. */
+static uint64_t read_ring(const struct span_ring *ring, uint64_t *from, struct buf *out)
+{
+	const uint64_t end = atomic_load_explicit(&ring->count, memory_order_acquire);
+	const uint64_t count = end > *from ? end - *from : 0;
+	uint64_t lost = count;
+
+	for (uint64_t n = end - (count < SPAN_RING_SLOTS ? count : SPAN_RING_SLOTS); n < end; n++) {
+		const struct command_span span = ring->slot[n % SPAN_RING_SLOTS];
+
+		if (n >= span_ring_oldest(ring)) {
+			buf_append(out, &span, sizeof(span));
+			lost--;
+		}
+	}
+	*from = end;
+	return lost;
+}
+
+/* Writes the answer to one request of bulkhead-tracer. */
+static void spans_write(const struct node *node, struct buf *out)
+{
+	const size_t at = out->len;
+	uint64_t lost = 0;
+
+	buf_append(out, &lost, sizeof(lost));
+	for (uint32_t i = 0; i < node->proxies; i++)
+		lost += read_ring(&node->proxy_page[i]->spans, &next_span[i], out);
+	memcpy(out->data + at, &lost, sizeof(lost));
+}
 
 /* ---- the feed: reader, then writer, then pause ---- */
 

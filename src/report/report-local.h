@@ -111,9 +111,4 @@ bool hotkeys_sample(const struct node *node, uint64_t seconds, hotkeys_samples_f
 void colocate_hint_text(const struct node *node, struct buf *out);
 void colocate_hint_json(const struct node *node, struct buf *out);
 
-/* Skips the proxies' present spans (ipc/spans.h), which an earlier supervisor has passed on. */
-void spans_open(const struct node *node);
-/* Writes the answer to one request of bulkhead-tracer. */
-void spans_write(const struct node *node, struct buf *out);
-
 #endif

@@ -13,6 +13,9 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+#include <sysexits.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -217,6 +220,63 @@ static void describe(const struct addrinfo *address, const char *text, int port,
 	snprintf(dst, LISTENER_TEXT_MAX, strchr(text, ':') ? "[%s]:%d" : "%s:%d", text, port);
 }
 
+static int open_unix_socket(void)
+{
+	int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+
+	if (fd < 0)
+		fatal(EX_OSERR, "cannot create a Unix socket: %m");
+	return fd;
+}
+
+static bool is_stale(const struct sockaddr_un *address)
+{
+	int fd = open_unix_socket();
+	bool is_refused = connect(fd, (const struct sockaddr *)address, sizeof(*address)) != 0 &&
+			  (errno == ECONNREFUSED || errno == ENOENT);
+
+	close(fd);
+	return is_refused;
+}
+
+static void remove_stale(const struct sockaddr_un *address, int patience_ms)
+{
+	const char *path = address->sun_path;
+	struct stat st;
+
+	if (lstat(path, &st) != 0)
+		return;
+	if (!S_ISSOCK(st.st_mode))
+		fatal(EX_CONFIG, "Unix socket %s: the file exists and is not a socket", path);
+	for (; !is_stale(address); patience_ms -= RETRY_MS) {
+		if (patience_ms <= 0)
+			fatal(EX_TEMPFAIL, "Unix socket %s: in use by another program", path);
+		usleep(RETRY_MS * 1000);
+	}
+	if (unlink(path) != 0 && errno != ENOENT)
+		fatal(EX_CANTCREAT, "Unix socket %s: cannot remove the stale socket: %m", path);
+}
+
+/* Returns a non-blocking listener at `path`; `mode` 0 leaves the permissions to the umask. A stale
+ * socket is replaced. Fatal if the path is any other kind of file, or if another process still
+ * listens there after `patience_ms`. */
+static int create_unix_listener(const char *path, mode_t mode, int backlog, int patience_ms)
+{
+	struct sockaddr_un address = { .sun_family = AF_UNIX };
+	int fd = open_unix_socket();
+	mode_t saved = umask(0777);
+
+	snprintf(address.sun_path, sizeof(address.sun_path), "%s", path);
+	remove_stale(&address, patience_ms);
+	/* Unlike chmod(), this cannot follow a symbolic link that has replaced the socket. */
+	umask(mode != 0 ? ~mode & 0777 : saved);
+	if (bind(fd, (const struct sockaddr *)&address, sizeof(address)) != 0 ||
+	    listen(fd, backlog) != 0)
+		fatal(EX_CANTCREAT, "Unix socket %s: cannot listen: %m", path);
+	umask(saved);
+	return fd;
+}
+
 /* An upgrade passes the socket on; it refuses a change of the path. */
 static int listen_unix(const char *name, const char *path, mode_t mode, int backlog,
 		       int patience_ms)
@@ -224,7 +284,7 @@ static int listen_unix(const char *name, const char *path, mode_t mode, int back
 	int fd = fdstore_take(name);
 
 	if (fd < 0)
-		fd = unixsocket_listen(path, mode, backlog, patience_ms);
+		fd = create_unix_listener(path, mode, backlog, patience_ms);
 	inherit_note(name, fd);
 	return fd;
 }

@@ -18,7 +18,6 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/control/channel.c \
 	src/supervisor/control/handshake.c \
 	src/supervisor/control/messages.c \
-	src/supervisor/crossshard/fencedeath.c \
 	src/supervisor/crossshard/proxydeath.c \
 	src/supervisor/crossshard/publication.c \
 	src/supervisor/crossshard/tickets.c \
@@ -53,23 +52,18 @@ src_supervisor_libsupervisor_a_SOURCES = \
 	src/supervisor/process/ulimits.c \
 	src/supervisor/search/saved.c \
 	src/supervisor/search/search.c \
-	src/supervisor/services.c \
 	src/supervisor/shm/allowance.c \
 	src/supervisor/shm/clock.c \
 	src/supervisor/shm/memory.c \
 	src/supervisor/shm/nodepage.c \
 	src/supervisor/shm/segments.c \
 	src/supervisor/shm/shard_set.c \
-	src/supervisor/shm/sync_loan.c \
-	src/supervisor/shm/transient.c \
 	src/supervisor/superseded.c \
 	src/supervisor/systemd/fdstore.c \
-	src/supervisor/systemd/hold.c \
 	src/supervisor/systemd/notify.c \
 	src/supervisor/systemd/unit.c \
 	src/supervisor/task.c \
 	src/supervisor/tasks.c \
-	src/supervisor/unixsocket.c \
 	src/supervisor/upgrade/check.c \
 	src/supervisor/upgrade/inherit.c \
 	src/supervisor/upgrade/upgrade.c

@@ -83,6 +83,23 @@ static void raise_open_files(void)
 		log_warn("cannot raise the open file limit: %m");
 }
 
+/* The two hooks of fatal() (ADR 44). systemd keeps the descriptor store while it waits to restart a
+ * service, and drops it when the service fails for good. So while the store holds the previous
+ * instance's data, every failure must exit with a status after which systemd retries. */
+static void exit_for_retry(const char *text)
+{
+	log_error("startup failed, but the data is still kept in memory, and systemd retries until "
+		  "the cause is fixed; `systemctl stop` discards the memory");
+	notify_send("STATUS=Failed, keeping the data: %.400s", text);
+	_exit(EX_TEMPFAIL);
+}
+
+/* There is no data to keep, so fatal() exits with its own status. */
+static void report_failure(const char *text)
+{
+	notify_send("STATUS=Failed: %.400s", text);
+}
+
 /* --check and --check-upgrade. */
 static _Noreturn void check_only(struct supervisor *sup, enum options_mode mode)
 {
@@ -171,7 +188,7 @@ static void create_node(struct supervisor *sup)
 	rollback_file_open(&sup->node);
 	sup->node.is_adopted = nodepage_open(sup, logfiles_open);
 	if (!sup->node.is_adopted)
-		hold_end();
+		fatal_set_hook(report_failure);
 	colocation_start(&sup->node);
 	member_file_begin_run(&sup->node);
 	sup->node.shards = (uint32_t)sup->node.settings.shards;
@@ -208,10 +225,7 @@ int main(int argc, char **argv, char **envp)
 	upgrade_open(argv);
 	notify_open();
 	programs_take_stored();
-	if (nodepage_is_kept())
-		hold_begin();
-	else
-		hold_end();
+	fatal_set_hook(nodepage_is_kept() ? exit_for_retry : report_failure);
 	upgrade_retry_on_failure();
 	sup = mem_calloc(1, sizeof(*sup));
 	hooks_install(sup);
@@ -222,7 +236,7 @@ int main(int argc, char **argv, char **envp)
 	region_limit_stack();
 	set_oom_score(OOM_SCORE_SUPERVISOR); /* the unit file sets it too */
 	create_node(sup);
-	hold_end();
+	fatal_set_hook(report_failure);
 	programs_store();
 	code = node_run(sup);
 	programs_unstore();

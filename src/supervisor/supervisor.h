@@ -278,11 +278,4 @@ extern const size_t task_count;
 
 extern const struct service_row service_rows[SERVICES];
 
-/* ---- unixsocket.c: Listening Unix sockets for clients. ---- */
-
-/* Returns a non-blocking listener at `path`; `mode` 0 leaves the permissions to the umask. A stale
- * socket is replaced. Fatal if the path is any other kind of file, or if another process still
- * listens there after `patience_ms`. */
-int unixsocket_listen(const char *path, mode_t mode, int backlog, int patience_ms);
-
 #endif

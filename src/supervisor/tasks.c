@@ -1,7 +1,10 @@
-/* The table of tasks. bulkhead/supervisor/task.h describes the columns. */
+/* The tables of tasks and services. supervisor/task.h and service.h describe the columns. */
 
 #include "bulkhead/config/changes.h"
 #include "bulkhead/config/members.h"
+#include "bulkhead/ipc/monitor.h"
+#include "bulkhead/ipc/relay.h"
+#include "bulkhead/ipc/spans.h"
 #include "bulkhead/jobs/archiver.h"
 #include "bulkhead/jobs/clients.h"
 #include "bulkhead/jobs/cluster.h"
@@ -100,3 +103,10 @@ const struct task task_rows[] = {
 	{ .tick = status_draw_progress },
 };
 const size_t task_count = sizeof(task_rows) / sizeof(task_rows[0]);
+
+const struct service_row service_rows[SERVICES] = {
+#define SERVICE(id, name, program, link, memory, limit_ms, backoff_max_ms, calls) \
+	{ name, program, link, memory, limit_ms, backoff_max_ms, &(calls) },
+#include "bulkhead/supervisor/services.def"
+#undef SERVICE
+};

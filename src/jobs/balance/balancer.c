@@ -1,7 +1,13 @@
 /* No client depends on this file: without a plan the proxies still accept connections, and one
  * whose message is dropped stays where it was. A proxypage that lies only causes needless moves. */
+#include <ctype.h>
+#include <sched.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
+#include <time.h>
+#include <unistd.h>
 
 #include "bulkhead/base/machine.h"
 
@@ -41,6 +47,48 @@ static uint32_t cpus(void)
 }
 
 /* ---- measuring ---- */
+
+enum { LINE_BYTES = 256 };
+
+/* The numbers of a line "cpuN ..." in /proc/stat. */
+enum { CPU, USER, NICE, SYSTEM, IDLE, IOWAIT, COLUMNS };
+
+/* Returns the time that all threads of the process have run, or 0 if there is no such process. */
+static uint64_t cpu_time_used_us(pid_t pid)
+{
+	struct timespec t;
+	clockid_t id;
+
+	if (pid <= 0 || clock_getcpuclockid(pid, &id) != 0 || clock_gettime(id, &t) != 0)
+		return 0;
+	return (uint64_t)t.tv_sec * 1000000 + (uint64_t)t.tv_nsec / 1000;
+}
+
+/* Returns the idle time of the CPUs that this process may run on, or 0 if /proc does not tell. */
+static uint64_t cpu_time_idle_us(void)
+{
+	cpu_set_t allowed;
+	const bool has_mask = sched_getaffinity(0, sizeof(allowed), &allowed) == 0;
+	FILE *file = fopen("/proc/stat", "re");
+	char line[LINE_BYTES];
+	uint64_t ticks = 0;
+
+	if (!file)
+		return 0;
+	while (fgets(line, sizeof(line), file) && strncmp(line, "cpu", 3) == 0) {
+		uint64_t column[COLUMNS];
+		char *at = line + 3;
+
+		if (!isdigit((unsigned char)*at))
+			continue; /* the sum of all CPUs */
+		for (unsigned i = 0; i < COLUMNS; i++)
+			column[i] = strtoull(at, &at, 10);
+		if (!has_mask || CPU_ISSET(column[CPU], &allowed))
+			ticks += column[IDLE] + column[IOWAIT];
+	}
+	fclose(file);
+	return ticks * (1000000 / (uint64_t)sysconf(_SC_CLK_TCK));
+}
 
 /* Stores a counter's new value, and returns its rate in thousandths of a CPU. */
 static uint32_t rate(uint64_t *last_us, uint64_t now_us)

@@ -4,13 +4,6 @@
 
 #include "supervisor.h"
 
-/* ---- fencedeath.c ---- */
-/* Operations over several shards whose home died (PROTOCOLS 4, ipc/fence.h). */
-
-/* The worker is dead and has no successor yet: an operation that it led and had not decided is
- * aborted, and those who wait for the decision are woken. Idempotent. Does not block. */
-void fencedeath_settle(struct slot *worker);
-
 /* ---- proxydeath.c: What a proxy leaves behind when it dies: PROTOCOLS 3, "proxy death". ---- */
 
 /* A proxy that had GO was reaped: tells every live worker. */

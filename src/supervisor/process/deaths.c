@@ -286,22 +286,49 @@ static void forget_process(struct slot *slot)
 	nodepage_note(slot, false, false);
 }
 
-/* Tells gossip that the shard will be away for a while. The worker has no successor yet, so the
- * page has no other writer. */
-static void mark_recovering(const struct slot *worker)
+/* Maps the header of the shard's page for writing. The page has one writer at a time. */
+static struct shardpage *map_page_of_dead(const struct slot *worker)
 {
-	const struct segments *seg = &worker->sup->segments;
+	const int fd = worker->sup->segments.shard[worker->index].page;
+	struct shardpage *page = region_map(fd, 0, SHARDPAGE_UNDO_OFFSET, true);
 
-	if (!worker->sup->node.has_gossip || !policy_is_recovery(worker->start))
-		return;
-	struct shardpage *page =
-		region_map(seg->shard[worker->index].page, 0, SHARDPAGE_UNDO_OFFSET, true);
-
+	BH_ASSERT(worker->pid == 0 || worker->is_reaped);
 	if (!page)
 		fatal(EX_OSERR, "cannot map the page of shard %u: %m", worker->index);
+	return page;
+}
+
+/* Aborts an operation over several shards that the dead worker led and had not decided, and wakes
+ * those who wait for the decision (PROTOCOLS 4, ipc/fence.h). The supervisor decides for it,
+ * because a home that is held has no successor who could. Idempotent. */
+static void settle_fence(const struct slot *worker)
+{
+	const struct supervisor *sup = worker->sup;
+	struct shardpage *page = map_page_of_dead(worker);
+	const bool is_usable = page->magic == SHARDPAGE_MAGIC && page->abi == BH_ABI;
+	const bool is_aborted = is_usable && fence_settle_dead(&page->fence) != 0;
+
+	region_unmap(page, SHARDPAGE_UNDO_OFFSET);
+	if (!is_aborted)
+		return;
+	log_info("%s: the cross-shard transaction it coordinated was rolled back",
+		 slot_label(worker));
+	for (uint32_t i = 0; i < sup->node.shards; i++) {
+		if (i != worker->index)
+			doorbell_kick(sup->segments.shard[i].bell);
+	}
+}
+
+/* Tells gossip that the shard will be away for a while. */
+static void mark_recovering(const struct slot *worker)
+{
+	if (!worker->sup->node.has_gossip || !policy_is_recovery(worker->start))
+		return;
+	struct shardpage *page = map_page_of_dead(worker);
+
 	page->is_recovering = true;
 	region_unmap(page, SHARDPAGE_UNDO_OFFSET);
-	doorbell_kick(seg->gossip_bell);
+	doorbell_kick(worker->sup->segments.gossip_bell);
 }
 
 static void buried(struct slot *slot, const struct death *d)
@@ -321,7 +348,7 @@ static void buried(struct slot *slot, const struct death *d)
 	}
 	record(slot, d);
 	if (slot->role == ROLE_WORKER) {
-		fencedeath_settle(slot);
+		settle_fence(slot);
 		mark_recovering(slot);
 	}
 	forget_process(slot);
@@ -414,7 +441,7 @@ static void judge_unseen(struct slot *slot, struct node_process before)
 					     .may_verify = may_verify(slot, &d) };
 
 		slot->start = policy_next_start(before.start, fate);
-		fencedeath_settle(slot);
+		settle_fence(slot);
 		proxydeath_discard_unattached(slot);
 	}
 	if (!has_panicked)

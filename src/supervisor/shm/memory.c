@@ -31,6 +31,8 @@
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/ipc/searchpage.h"
 #include "bulkhead/ipc/shardpage.h"
+#include "bulkhead/mesh/page.h"
+#include "bulkhead/store/gate.h"
 #include "bulkhead/supervisor/cgroup.h"
 #include "bulkhead/supervisor/proc.h"
 #include "bulkhead/supervisor/service.h"
@@ -68,6 +70,92 @@ struct process_memory memory_of_process(pid_t pid)
 	}
 	buf_free(&file);
 	return m;
+}
+
+/* ---- memory that requests and clients hold briefly, and memory that stays (ADR 62) ---- */
+
+/* Measurements that memory has to last before keys are evicted for it; and the same while the node
+ * is full, when writes wait. */
+enum { TRANSIENT_SAMPLES = 20, TRANSIENT_SAMPLES_FULL = 10 };
+
+/* All zero at first. */
+struct transient {
+	uint64_t bytes[TRANSIENT_SAMPLES]; /* a ring of the last measurements */
+	uint64_t count;
+	uint64_t full_count; /* of the last ones in a row */
+};
+
+/* Adds a measurement of all memory that requests and clients can drive, without what long-running
+ * requests have added. Returns how much of it has lasted. */
+static uint64_t transient_add(struct transient *t, uint64_t bytes, bool is_full)
+{
+	t->bytes[t->count++ % TRANSIENT_SAMPLES] = bytes;
+	t->full_count = is_full ? t->full_count + 1 : 0;
+	uint64_t samples = t->full_count >= TRANSIENT_SAMPLES_FULL ? TRANSIENT_SAMPLES_FULL
+								   : TRANSIENT_SAMPLES;
+	uint64_t least = bytes;
+	for (uint64_t age = 1; age < samples && age < t->count; age++) {
+		uint64_t earlier = t->bytes[(t->count - 1 - age) % TRANSIENT_SAMPLES];
+		least = earlier < least ? earlier : least;
+	}
+	return least;
+}
+
+/* ---- the loan for a state sync ---- */
+
+/* The buffers of a state sync borrow the memory above 90 % of node-memory, as an export does. So a
+ * full node evicts no key and refuses no write for them, as the source or as the receiver.
+ *
+ * The loan is the growth of the heaps of gossip and the workers since before the state sync.
+ */
+
+/* Measurements after a state sync, until the processes have returned its buffers. */
+enum { REPAYMENT_SAMPLES = 20 };
+
+static bool is_syncing(const struct gossippage *page)
+{
+	const struct mesh_status *s = &page->status[atomic_load(&page->status_version) & 1].mesh;
+
+	for (unsigned i = 0; i < s->peer_count && i < MESH_STATUS_MAX; i++) {
+		if (s->peer[i].sync_total > 0 || s->peer[i].is_copying ||
+		    s->peer[i].state == MESH_PEER_PAUSED)
+			return true;
+	}
+	return false;
+}
+
+static bool is_gated(const struct supervisor *sup)
+{
+	for (uint32_t i = 0; i < sup->node.shards; i++) {
+		if (node_shard_page(&sup->node, i)->gate.is_closed & GATE_MERGING)
+			return true;
+	}
+	return false;
+}
+
+/* Returns the bytes that a state sync borrows. Once per measurement, after that of the slots. */
+static uint64_t sync_loan_measure(struct supervisor *sup)
+{
+	static struct transient history;
+	static uint64_t usual_bytes, samples_left;
+	struct slot *slot;
+	uint64_t bytes = 0;
+
+	if (!sup->node.has_gossip)
+		return 0;
+	slots_each(slot, i, sup)
+	{
+		if (slot->pid > 0 && (slot->role == ROLE_WORKER || slot->role == ROLE_GOSSIP))
+			bytes += slot->measured.private_bytes;
+	}
+	if (is_syncing(sup->node.gossip_page) || is_gated(sup))
+		samples_left = REPAYMENT_SAMPLES;
+	if (samples_left == 0) {
+		usual_bytes = transient_add(&history, bytes, false);
+		return 0;
+	}
+	samples_left--;
+	return bytes > usual_bytes ? bytes - usual_bytes : 0;
 }
 
 /* ---- the sum -------------------------------------------------------------------------------- */

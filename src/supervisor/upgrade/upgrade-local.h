@@ -45,7 +45,7 @@ void upgrade_open(char *const *argv);
 
 void upgrade_check_health(const struct node *node, struct health *h);
 
-/* From now until hold_end(), a failed start after an upgrade is retried, to keep the data. */
+/* Until fatal() gets another hook, a failed start after an upgrade is retried, to keep the data. */
 void upgrade_retry_on_failure(void);
 
 /* Checks the disk, the installed programs and the configuration and, unless is_check_only, replaces
