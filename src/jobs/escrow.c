@@ -163,7 +163,7 @@ static void ask_for_syncs(const struct node *node)
 
 static int open_wal_directory(const struct node *node)
 {
-	return log_open_name(node->dir_fd, logswitch_dir(), O_RDONLY | O_DIRECTORY);
+	return log_open_name(node->dir_fd, logswitch.dir, O_RDONLY | O_DIRECTORY);
 }
 
 static void on_directory_opened(const struct node *node, int dir)

@@ -354,7 +354,7 @@ static void on_inspected(const struct node *node, int is_unused)
 static bool is_file_owed(const struct node *node)
 {
 	/* A member without writes would take even an empty file for foreign data at its start. */
-	return snapshots_export_at_stop(node) && !upgrade_is_stopping(&node->upgrade) &&
+	return snapshots_export_at_stop(node) && !node->upgrade.is_stopping &&
 	       logswitch_has_all() && exports.wal != WAL_UNUSED;
 }
 

@@ -157,7 +157,7 @@ static void on_death(const struct service *s)
 			 "have later writes",
 			 (uint64_t)words(node)->offset);
 	follower.is_change_waiting = false;
-	node->hooks->resume_settings(node);
+	node->hooks->resume_settings();
 }
 
 /* ---- its start ------------------------------------------------------------------------------ */

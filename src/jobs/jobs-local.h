@@ -99,17 +99,14 @@ struct logswitch {
 	bool is_busy;     /* the disk is working on the next state */
 	int error;        /* BEGINS: errno that ends it; 0: none */
 	bool is_set_back; /* because of that, the setting is on its way to no */
+	/* The name of the workers' WAL directory below node->dir. Only for jobs of the queue
+	 * DISK_DATA, because other jobs there rename it. */
+	const char *dir;
 };
 extern struct logswitch logswitch; /* only logswitch.c changes it */
 
 /* Is a worker that starts now given a log? */
 bool logswitch_is_on(void);
-
-/* Returns the name of the workers' WAL directory below node->dir. Only for jobs of the queue
- * DISK_DATA, because other jobs there rename it. */
-const char *logswitch_dir(void);
-/* Only for logswitch.c. */
-void logswitch_set_dir(const char *name);
 
 /* ---- wal/logfiles.c ---- */
 

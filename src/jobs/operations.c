@@ -56,7 +56,7 @@ uint32_t operations_running(const struct node *node)
 	uint32_t running = admin_operations();
 	uint64_t stalled_ms;
 
-	if (upgrade_is_stopping(&node->upgrade))
+	if (node->upgrade.is_stopping)
 		running |= UINT32_C(1) << node->upgrade.kind;
 	else if (is_shutting_down(node))
 		running |= node->is_stopping ? OP(STOP) : OP(STOP_PENDING);

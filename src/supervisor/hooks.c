@@ -39,11 +39,6 @@ static const struct slot_hooks slot_hooks = {
 	.changed = on_changed,
 };
 
-static void on_stop(const struct node *node)
-{
-	node_stop(supervisor_of(node));
-}
-
 static void set_exit_code(const struct node *node, int code)
 {
 	supervisor_of(node)->exit_code = code;
@@ -55,12 +50,6 @@ static void add_job_memory(const struct node *node, uint64_t *bytes, uint64_t *l
 	*loan_bytes += exports_buffer_bytes(node);
 }
 
-static void resume_settings(const struct node *node)
-{
-	(void)node;
-	settings_sync_resume();
-}
-
 static void change_settings(const struct node *node, const char *text, size_t len)
 {
 	(void)node;
@@ -68,13 +57,13 @@ static void change_settings(const struct node *node, const char *text, size_t le
 }
 
 static const struct node_hooks node_hooks = {
-	.stop = on_stop,
+	.stop = node_stop,
 	.loaded = node_loaded,
 	.helper_ended = node_helper_ended,
 	.set_exit_code = set_exit_code,
 	.add_job_memory = add_job_memory,
 	.retry_handshakes = handshake_retry,
-	.resume_settings = resume_settings,
+	.resume_settings = settings_sync_resume,
 	.change_settings = change_settings,
 };
 

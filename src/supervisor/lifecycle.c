@@ -102,7 +102,7 @@ static void continue_stop(struct supervisor *sup)
 		return;
 	if (!are_proxies_stopping) {
 		/* Clients are served meanwhile, so the pause does not grow with the indexes. */
-		if (!sup->node.is_now && upgrade_is_stopping(&sup->node.upgrade) &&
+		if (!sup->node.is_now && sup->node.upgrade.is_stopping &&
 		    saved_indexes_are_awaited(sup))
 			return;
 		if (upgrade_keeps_memory(&sup->node.upgrade))
@@ -124,8 +124,7 @@ static void continue_stop(struct supervisor *sup)
 	}
 	if (!are_down(&sup->gossip, 1))
 		return;
-	if (!sup->node.is_now && !upgrade_is_stopping(&sup->node.upgrade) &&
-	    snapshots_finish(&sup->node))
+	if (!sup->node.is_now && !sup->node.upgrade.is_stopping && snapshots_finish(&sup->node))
 		return;
 	if (!sup->is_gossip_gone) {
 		sup->is_gossip_gone = true;
@@ -138,8 +137,9 @@ static void continue_stop(struct supervisor *sup)
 		ev_break(sup->node.loop, EVBREAK_ALL);
 }
 
-void node_stop(struct supervisor *sup)
+void node_stop(const struct node *node)
 {
+	struct supervisor *sup = supervisor_of(node);
 	const struct settings *s = &sup->node.settings;
 	uint64_t longest_ms = 3 * ((uint64_t)s->shutdown_deadline_ms + 2 * KILL_MS) + HANDOVER_MS +
 			      (sup->node.has_gossip ? (uint64_t)s->shutdown_timeout * 1000 : 0);
@@ -153,15 +153,14 @@ void node_stop(struct supervisor *sup)
 	follower_file_tick(&sup->node);
 	operations_review(&sup->node);
 	log_info("stopping: the proxies finish their requests first");
-	if (s->appendonly && !logswitch_has_all() && !upgrade_is_stopping(&sup->node.upgrade))
+	if (s->appendonly && !logswitch_has_all() && !sup->node.upgrade.is_stopping)
 		log_warn("stopping before the first checkpoint is complete: the data is in "
 			 "memory only");
 	notify_send("%s\nEXTEND_TIMEOUT_USEC=%llu",
-		    upgrade_is_stopping(&sup->node.upgrade) ? "RELOADING=1\nSTATUS=Upgrading"
-							    : "STOPPING=1\nSTATUS=Stopping",
+		    sup->node.upgrade.is_stopping ? "RELOADING=1\nSTATUS=Upgrading"
+						  : "STOPPING=1\nSTATUS=Stopping",
 		    (unsigned long long)longest_ms * 1000);
-	if (!upgrade_is_stopping(&sup->node.upgrade) ||
-	    sup->node.upgrade.kind == OPERATION_NODE_RESTART) {
+	if (!sup->node.upgrade.is_stopping || sup->node.upgrade.kind == OPERATION_NODE_RESTART) {
 		const uint64_t now_ms = clock_mono_ms(),
 			       until_ms = sup->node.clock_page->shutdown.until_ms;
 
@@ -180,7 +179,7 @@ static void stop_now(struct supervisor *sup)
 	if (sup->node.is_now)
 		return;
 	log_warn("stopping immediately: sending SIGKILL to all child processes");
-	node_stop(sup);
+	node_stop(&sup->node);
 	sup->node.is_now = true;
 	stop_all(sup->proxy, sup->node.proxies, SLOT_SHUTDOWN_NOW);
 	slot_event(&sup->gossip, SLOT_SHUTDOWN_NOW);
@@ -320,7 +319,7 @@ void node_slot_changed(struct slot *slot)
 	    !(slot->role == ROLE_WORKER && damaged_awaits_repair(&sup->node, slot->index))) {
 		log_error("the node cannot start: %s failed to start", slot_name(slot));
 		sup->exit_code = EX_CONFIG;
-		node_stop(sup);
+		node_stop(&sup->node);
 		return;
 	}
 	if (slot->role == ROLE_WORKER && !policy_is_live(slot->policy.state))

@@ -224,9 +224,6 @@ extern const struct shard_hooks shard_hooks; /* process/shard_switch.c */
 /* Starts everything and runs until the node has stopped; returns the exit code of the program. */
 int node_run(struct supervisor *sup);
 
-/* Stops in order: proxies first, then workers. Idempotent. */
-void node_stop(struct supervisor *sup);
-
 /* A slot's state may have changed. */
 void node_slot_changed(struct slot *slot);
 
@@ -234,6 +231,7 @@ void node_slot_changed(struct slot *slot);
 void node_tick(const struct node *node);
 
 /* See struct node_hooks. */
+void node_stop(const struct node *node);
 void node_helper_ended(const struct node *node);
 void node_loaded(const struct node *node);
 void node_switched(const struct node *node);

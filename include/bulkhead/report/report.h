@@ -53,8 +53,10 @@ void exposition_write_text(const struct node *node, struct buf *out);
 /* Runs `bulkheadctl hotkeys`; `argv` are the words after its name. The answer comes later. */
 void hotkeys_run(const struct node *node, struct admin_client *client, uint32_t argc,
 		 const char *const *argv);
-void hotkeys_take_samples(uint32_t proxy, const struct key_samples *set);
-void hotkeys_take_report(uint32_t proxy, const struct hotkeys_report *report);
+void hotkeys_take_samples(const struct node *node, const struct role_status *from,
+			  const struct control_message *msg);
+void hotkeys_take_report(const struct node *node, const struct role_status *from,
+			 const struct control_message *msg);
 
 /* ---- only on a member of a cluster ---- */
 

@@ -69,7 +69,7 @@ struct node_hooks {
 	/* Sends GO to the processes that need not wait any longer. */
 	void (*retry_handshakes)(const struct node *node);
 	/* Continues the change of settings that a job has delayed. */
-	void (*resume_settings)(const struct node *node);
+	void (*resume_settings)(void);
 	/* Changes settings as CONFIG SET would. The text has "name = value" lines. */
 	void (*change_settings)(const struct node *node, const char *text, size_t len);
 };

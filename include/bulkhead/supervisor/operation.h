@@ -19,19 +19,13 @@ enum { OPERATION_WAIT_MS_MAX = 600000 };
 
 /* Only upgrade.c changes it. */
 struct upgrade_state {
-	bool is_stopping;    /* the other members count only while this is set */
+	bool is_stopping;    /* the roles, for a new supervisor; only then do the others count */
 	enum operation kind; /* UPGRADE, NODE_RESTART, RESTORE or RULE_CHANGE */
 	bool keeps_memory;   /* the result of the last check */
 	uint64_t client;     /* the admin client that waits while the roles stop */
 };
 
-/* Returns true while the roles are being stopped for a new supervisor. */
-static inline bool upgrade_is_stopping(const struct upgrade_state *upgrade)
-{
-	return upgrade->is_stopping;
-}
-
-/* Returns true while they are being stopped for that operation. */
+/* Returns true while the roles are being stopped for that operation. */
 static inline bool upgrade_is_for(const struct upgrade_state *upgrade, enum operation kind)
 {
 	return upgrade->is_stopping && upgrade->kind == kind;
@@ -40,7 +34,7 @@ static inline bool upgrade_is_for(const struct upgrade_state *upgrade, enum oper
 /* Returns true while they are being stopped for a successor that takes over the memory. */
 static inline bool upgrade_keeps_memory(const struct upgrade_state *upgrade)
 {
-	return upgrade_is_stopping(upgrade) && upgrade->keeps_memory;
+	return upgrade->is_stopping && upgrade->keeps_memory;
 }
 
 #endif

@@ -66,7 +66,7 @@ bool sole_primary_check(const struct node *node, bool is_ready)
 		is_serving && roles_are_serving(node) && roles_are(node, ROLE_GOSSIP, SLOT_UP);
 
 	if (is_back || primary == PRIMARY_ELSEWHERE ||
-	    (is_shutting_down(node) && !upgrade_is_stopping(&node->upgrade)))
+	    (is_shutting_down(node) && !node->upgrade.is_stopping))
 		page->start.primary_until_ms = 0;
 	return is_serving || clock_mono_ms() < page->start.primary_until_ms;
 }

@@ -490,7 +490,7 @@ static int run_request(struct disk_job *job)
 	struct request *r = (struct request *)job;
 	char name[LOG_NAME_BYTES];
 
-	snprintf(name, sizeof(name), "%s/shard-%u", logswitch_dir(), r->shard);
+	snprintf(name, sizeof(name), "%s/shard-%u", logswitch.dir, r->shard);
 	const int dir = openat(r->dir_fd, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	const int fd = dir < 0 ? -errno : identify_spill(r, perform(r, dir));
 

@@ -68,7 +68,7 @@ static int make_new(const struct node *node)
 	if (fd < 0)
 		return fd;
 	close(fd);
-	logswitch_set_dir(LOG_NEW_DIR);
+	logswitch.dir = LOG_NEW_DIR;
 	return 0;
 }
 
@@ -140,7 +140,7 @@ static int activate_wal(const struct node *node)
 	const int err = make_it_count(node);
 
 	if (err == 0)
-		logswitch_set_dir(LOG_DIR);
+		logswitch.dir = LOG_DIR;
 	return err;
 }
 

@@ -172,21 +172,28 @@ static void merge(struct measurement *m, const struct hotkey *key)
 	m->key[m->count++] = *key;
 }
 
-void hotkeys_take_samples(uint32_t proxy, const struct key_samples *set)
+void hotkeys_take_samples(const struct node *node, const struct role_status *from,
+			  const struct control_message *msg)
 {
+	const struct key_samples *set = (const void *)msg->payload;
 	struct measurement *m = running;
 
-	if (m && set->id == m->client && (m->awaited >> proxy & 1) && set->stratum < KEY_STRATA)
-		m->samples[(uint64_t)proxy * KEY_STRATA + set->stratum] = *set;
+	(void)node;
+	if (m && set->id == m->client && (m->awaited >> from->index & 1) &&
+	    set->stratum < KEY_STRATA)
+		m->samples[(uint64_t)from->index * KEY_STRATA + set->stratum] = *set;
 }
 
-void hotkeys_take_report(uint32_t proxy, const struct hotkeys_report *report)
+void hotkeys_take_report(const struct node *node, const struct role_status *from,
+			 const struct control_message *msg)
 {
+	const struct hotkeys_report *report = (const void *)msg->payload;
 	struct measurement *m = running;
 
-	if (!m || report->id != m->client || !(m->awaited >> proxy & 1))
+	(void)node;
+	if (!m || report->id != m->client || !(m->awaited >> from->index & 1))
 		return;
-	m->awaited &= ~(1u << proxy);
+	m->awaited &= ~(1u << from->index);
 	m->reports++;
 	m->accesses += report->accesses;
 	m->missed_max += report->missed_max;

@@ -269,7 +269,7 @@ void audit_log_close(void)
 {
 	if (!audit.path[0])
 		return;
-	const bool has_successor = upgrade_is_stopping(&audit.sup->node.upgrade);
+	const bool has_successor = audit.sup->node.upgrade.is_stopping;
 	const uint64_t patience_ms = has_successor ? UPGRADE_WAIT_MS : DISK_STALL_MS;
 
 	if (await_writer(is_stalled() ? 0 : patience_ms)) {

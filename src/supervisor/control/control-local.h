@@ -20,7 +20,7 @@ void handshake_greet(struct slot *slot);
 void handshake_retry(const struct node *node);
 
 /* READY: the slot is up. */
-void handshake_ready(struct slot *slot, const struct control_ready *ready);
+void handshake_ready(struct slot *slot, const struct control_message *msg);
 
 /* Tells a proxy the state of every shard. */
 void handshake_send_shard_states(struct slot *proxy);

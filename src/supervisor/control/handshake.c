@@ -51,38 +51,26 @@ void handshake_hello(struct slot *slot, const struct control_message *msg)
 		return;
 	}
 	if (hello->abi != BH_ABI) {
-		snprintf(slot->reason, sizeof(slot->reason),
-			 "its program has ABI %u, the running supervisor has ABI %u: use "
-			 "bulkheadctl upgrade",
-			 hello->abi, BH_ABI);
-		log_error("%s: %s", slot_label(slot), slot->reason);
-		slot_event(slot, SLOT_BAD_HELLO);
+		snprintf(why, sizeof(why),
+			 "its program has ABI %u, the running supervisor has ABI %u", hello->abi,
+			 BH_ABI);
+	} else if (knows_commands(slot, msg, why, sizeof(why))) {
+		slot_event(slot, SLOT_HELLO);
 		return;
 	}
-	if (!knows_commands(slot, msg, why, sizeof(why))) {
-		snprintf(slot->reason, sizeof(slot->reason), "%s: use bulkheadctl upgrade", why);
-		log_error("%s: %s", slot_label(slot), slot->reason);
-		slot_event(slot, SLOT_BAD_HELLO);
-		return;
-	}
-	slot_event(slot, SLOT_HELLO);
+	snprintf(slot->reason, sizeof(slot->reason), "%s: use bulkheadctl upgrade", why);
+	log_error("%s: %s", slot_label(slot), slot->reason);
+	slot_event(slot, SLOT_BAD_HELLO);
 }
 
-static const char *mode_name(const struct slot *slot)
+static const char *mode_name(enum start_mode mode)
 {
-	if (slot->role != ROLE_WORKER)
-		return "";
-	switch (slot->start.mode) {
-	case START_FRESH:
-		return ", fresh";
-	case START_WARM:
-		return ", warm";
-	case START_COLD:
-		return ", cold";
-	case START_VERIFY:
-		return ", verified";
-	}
-	return "";
+	static const char *const names[] = { [START_FRESH] = ", fresh",
+					     [START_WARM] = ", warm",
+					     [START_COLD] = ", cold",
+					     [START_VERIFY] = ", verified" };
+
+	return mode <= START_VERIFY ? names[mode] : "";
 }
 
 static void send_go(struct slot *slot)
@@ -220,8 +208,9 @@ void handshake_retry(const struct node *node)
 	}
 }
 
-void handshake_ready(struct slot *slot, const struct control_ready *ready)
+void handshake_ready(struct slot *slot, const struct control_message *msg)
 {
+	const struct control_ready *ready = (const void *)msg->payload;
 	char pause[64] = "";
 
 	if (!slot->is_granted || slot->ready_ns != 0) {
@@ -244,7 +233,7 @@ void handshake_ready(struct slot *slot, const struct control_ready *ready)
 		snprintf(pause, sizeof(pause), ", %.1f ms after its predecessor exited",
 			 (double)(slot->ready_ns - slot->died_ns) / 1e6);
 	if (slot->role == ROLE_WORKER)
-		log_info("%s: ready%s, %llu keys%s", slot_label(slot), mode_name(slot),
+		log_info("%s: ready%s, %llu keys%s", slot_label(slot), mode_name(slot->start.mode),
 			 (unsigned long long)slot->keys, pause);
 	else
 		log_info("%s: ready%s", slot_label(slot), pause);

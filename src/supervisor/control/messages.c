@@ -66,24 +66,9 @@ static void on_hello(struct slot *slot, const struct control_message *msg)
 		handshake_hello(slot, msg);
 }
 
-static void on_ready(struct slot *slot, const struct control_message *msg)
-{
-	handshake_ready(slot, (const struct control_ready *)(const void *)msg->payload);
-}
-
 static void on_config_ack(struct slot *slot, const struct control_message *msg)
 {
 	settings_sync_acknowledged(slot->role, slot->index, msg);
-}
-
-static void on_proxy_dead_ack(struct slot *slot, const struct control_message *msg)
-{
-	proxydeath_acknowledged(slot, (const void *)msg->payload);
-}
-
-static void on_ring_drained(struct slot *slot, const struct control_message *msg)
-{
-	proxydeath_drained(slot, (const void *)msg->payload);
 }
 
 static void on_settings_set(struct slot *proxy, const struct control_message *msg)
@@ -168,22 +153,6 @@ static void on_link_violation(struct slot *slot, const struct control_message *m
 		slot_event(peer, SLOT_RESTART);
 }
 
-static void on_search_wanted(struct slot *slot, const struct control_message *msg)
-{
-	(void)msg;
-	search_ask_for(slot->sup);
-}
-
-static void on_key_samples(struct slot *proxy, const struct control_message *msg)
-{
-	hotkeys_take_samples(proxy->index, (const void *)msg->payload);
-}
-
-static void on_hotkeys_report(struct slot *proxy, const struct control_message *msg)
-{
-	hotkeys_take_report(proxy->index, (const void *)msg->payload);
-}
-
 enum {
 	PROXY = 1 << ROLE_PROXY,
 	WORKER = 1 << ROLE_WORKER,
@@ -201,12 +170,12 @@ static const struct permission {
 		     const struct control_message *msg);
 } permissions[CONTROL__COUNT] = {
 	[CONTROL_HELLO] = { ANY, sizeof(struct control_hello), .handle = on_hello },
-	[CONTROL_READY] = { ANY, sizeof(struct control_ready), .handle = on_ready },
+	[CONTROL_READY] = { ANY, sizeof(struct control_ready), .handle = handshake_ready },
 	[CONTROL_CONFIG_ACK] = { ANY, sizeof(struct control_config_ack), .handle = on_config_ack },
 	[CONTROL_PROXY_DEAD_ACK] = { WORKER, sizeof(struct control_proxy_dead),
-				     .handle = on_proxy_dead_ack },
+				     .handle = proxydeath_take_answer },
 	[CONTROL_RING_DRAINED] = { WORKER, sizeof(struct control_proxy_dead),
-				   .handle = on_ring_drained },
+				   .handle = proxydeath_take_answer },
 	[CONTROL_SETTINGS_SET] = { PROXY, sizeof(struct control_request),
 				   .handle = on_settings_set },
 	[CONTROL_SETTINGS_REWRITE] = { PROXY, sizeof(struct control_request),
@@ -237,16 +206,16 @@ static const struct permission {
 				   sizeof(struct control_request) +
 					   sizeof(struct import_lease_request),
 				   .take = import_lease_take_request },
-	[CONTROL_SEARCH_WANTED] = { PROXY, 0, .handle = on_search_wanted },
+	[CONTROL_SEARCH_WANTED] = { PROXY, 0, .handle = search_ask_for },
 	[CONTROL_SEARCH_SAVE] = { SEARCH, 1, .handle = saved_indexes_on_done },
 	[CONTROL_AUDIT] = { PROXY | WORKER, sizeof(struct audit_event), .handle = audit_log_take },
 	[CONTROL_CULPRITS] = { GOSSIP, 0, .handle = quarantine_take_culprits },
 	[CONTROL_COLOCATE] = { GOSSIP, 0, .handle = on_colocate },
 	[CONTROL_CLUSTER] = { GOSSIP, sizeof(struct control_cluster),
 			      .handle = cluster_command_take },
-	[CONTROL_KEY_SAMPLES] = { PROXY, sizeof(struct key_samples), .handle = on_key_samples },
+	[CONTROL_KEY_SAMPLES] = { PROXY, sizeof(struct key_samples), .take = hotkeys_take_samples },
 	[CONTROL_HOTKEYS_REPORT] = { PROXY, sizeof(struct hotkeys_report),
-				     .handle = on_hotkeys_report },
+				     .take = hotkeys_take_report },
 };
 
 static bool is_permitted(const struct slot *slot, enum control_type type)

@@ -10,8 +10,7 @@
 void proxydeath_begin(struct slot *proxy);
 
 /* PROXY_DEAD_ACK and RING_DRAINED from a worker. */
-void proxydeath_acknowledged(struct slot *worker, const struct control_proxy_dead *msg);
-void proxydeath_drained(struct slot *worker, const struct control_proxy_dead *msg);
+void proxydeath_take_answer(struct slot *worker, const struct control_message *msg);
 
 /* A worker was reaped: nobody waits for its acknowledgement any more. Its successor gets the
  * dead rings with its segments. */

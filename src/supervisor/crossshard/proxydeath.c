@@ -156,23 +156,17 @@ static void note_answer(struct slot *worker, const struct control_proxy_dead *ms
 		p->awaited &= ~((uint64_t)1 << worker->index);
 }
 
-void proxydeath_acknowledged(struct slot *worker, const struct control_proxy_dead *msg)
+void proxydeath_take_answer(struct slot *worker, const struct control_message *msg)
 {
-	if (!named_by(worker, msg))
-		return;
-	note_answer(worker, msg);
-	worker->sup->node.hooks->retry_handshakes(&worker->sup->node);
-}
-
-void proxydeath_drained(struct slot *worker, const struct control_proxy_dead *msg)
-{
-	struct request_generation *req = named_by(worker, msg);
+	const struct control_proxy_dead *about = (const void *)msg->payload;
+	struct request_generation *req = named_by(worker, about);
 
 	if (!req)
 		return;
 	/* Who has drained the ring has read PROXY_DEAD, in whatever order it says so. */
-	note_answer(worker, msg);
-	note_drained(worker, msg->slot, req);
+	note_answer(worker, about);
+	if (msg->head.type == CONTROL_RING_DRAINED)
+		note_drained(worker, about->slot, req);
 	worker->sup->node.hooks->retry_handshakes(&worker->sup->node);
 }
 

@@ -316,7 +316,7 @@ void handover_slot_changed(struct slot *slot)
 	bool keeps_link;
 
 	if (!h || h->state != HELD || policy_is_live(slot->policy.state) ||
-	    upgrade_is_stopping(&slot->sup->node.upgrade))
+	    slot->sup->node.upgrade.is_stopping)
 		return;
 	log_warn("%s has no successor: closing %u connections", slot_name(slot), count(h));
 	keeps_link = h->keeps_link;

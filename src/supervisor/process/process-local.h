@@ -366,7 +366,7 @@ void shutdown_tick(const struct node *node);
 bool shutdown_can_hand_over(const struct supervisor *sup);
 
 /* Returns true if a connected peer has not acknowledged all of this node's writes. */
-bool shutdown_has_lagging_peer(const struct supervisor *sup);
+bool shutdown_has_lagging_peer(const struct node *node);
 
 /* ---- spawn.c ---- */
 /* What the start of roles (launch.c) and of services (service.c) have in common. */

@@ -14,11 +14,6 @@ static bool prepare(const struct node *node, uint32_t shards)
 	return shards == 0 || spawn_standbys(supervisor_of(node), shards);
 }
 
-static bool has_lagging_peer(const struct node *node)
-{
-	return shutdown_has_lagging_peer(supervisor_of(node));
-}
-
 static void stop(const struct node *node, bool is_now)
 {
 	struct slot *slot;
@@ -90,5 +85,6 @@ static void resume(const struct node *node)
 	node_switched(node);
 }
 
-const struct shard_hooks shard_hooks = { prepare, has_lagging_peer, stop, replace, attach, start,
-					 resume };
+const struct shard_hooks shard_hooks = {
+	prepare, shutdown_has_lagging_peer, stop, replace, attach, start, resume
+};

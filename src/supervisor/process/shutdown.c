@@ -52,19 +52,19 @@ static struct node_shutdown *words(const struct supervisor *sup)
 	return &sup->node.clock_page->shutdown;
 }
 
-bool shutdown_has_lagging_peer(const struct supervisor *sup)
+bool shutdown_has_lagging_peer(const struct node *node)
 {
 	uint64_t positions[BH_SHARDS_MAX];
 
-	if (!sup->node.has_gossip || !sup->node.was_ready || sup->gossip.policy.state != SLOT_UP)
+	if (!node->has_gossip || !node->was_ready || !roles_are(node, ROLE_GOSSIP, SLOT_UP))
 		return false;
-	for (uint32_t i = 0; i < sup->node.shards; i++)
-		positions[i] = node_shard_page(&sup->node, i)->replica.committed_own;
-	const struct write_position last = { positions, sup->node.shards,
-					     definition_position_now(node_shard_page(&sup->node, 0),
-								     sup->node.clock_page) };
+	for (uint32_t i = 0; i < node->shards; i++)
+		positions[i] = node_shard_page(node, i)->replica.committed_own;
+	const struct write_position last = { positions, node->shards,
+					     definition_position_now(node_shard_page(node, 0),
+								     node->clock_page) };
 
-	return !gossippage_is_acked(sup->node.gossip_page, &last);
+	return !gossippage_is_acked(node->gossip_page, &last);
 }
 
 bool shutdown_can_hand_over(const struct supervisor *sup)
@@ -302,7 +302,7 @@ static void begin(struct supervisor *sup, bool is_by_client, uint32_t flags)
 		w->is_waiting = true;
 		log_info("holding writes, and waiting for the change of appendonly to take effect; "
 			 "SHUTDOWN NOSAVE stops without saving");
-	} else if (w->until_ms <= clock_mono_ms() || !shutdown_has_lagging_peer(sup) ||
+	} else if (w->until_ms <= clock_mono_ms() || !shutdown_has_lagging_peer(&sup->node) ||
 		   has_successor(sup)) {
 		stop(sup);
 	} else if (!w->is_waiting) {
@@ -342,7 +342,7 @@ void shutdown_tick(const struct node *node)
 		report_wal_progress(sup);
 		return;
 	}
-	if (shutdown_has_lagging_peer(sup) && !has_successor(sup)) {
+	if (shutdown_has_lagging_peer(&sup->node) && !has_successor(sup)) {
 		request.lagged_ms = clock_mono_ms();
 		if (clock_mono_ms() < words(sup)->until_ms || extend_wait(sup))
 			return;

@@ -35,7 +35,7 @@ void search_reserve_memory(const struct supervisor *sup);
 void search_reconcile(const struct node *node);
 /* Likewise, but wants the process even without an index: a transaction may search one that it
  * creates and drops. */
-void search_ask_for(struct supervisor *sup);
+void search_ask_for(struct slot *proxy, const struct control_message *msg);
 
 /* Returns true if the slot is in use and is not being shut down, so that it can be restarted. */
 bool search_is_open(const struct supervisor *sup);

@@ -227,10 +227,11 @@ void search_reconcile(const struct node *node)
 	}
 }
 
-void search_ask_for(struct supervisor *sup)
+void search_ask_for(struct slot *proxy, const struct control_message *msg)
 {
+	(void)msg;
 	is_asked_for = true;
-	search_reconcile(&sup->node);
+	search_reconcile(&proxy->sup->node);
 }
 
 bool search_is_open(const struct supervisor *sup)
