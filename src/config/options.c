@@ -19,10 +19,6 @@
 #include "bulkhead/command/table.h"
 #include "bulkhead/supervisor/ulimits.h"
 
-#ifndef PACKAGE_VERSION
-#define PACKAGE_VERSION "unversioned"
-#endif
-
 /* Constant after options_parse(), so the disk's threads may read it. */
 static struct {
 	int argc;

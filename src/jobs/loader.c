@@ -66,18 +66,14 @@ static bool precedes_save(const struct node *node, const char *name, const char 
 /* When a file, or the newest file of a directory, was last modified. */
 static struct timespec modified(const struct node *node, const char *name)
 {
-	const int fd = openat(node->dir_fd, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	DIR *dir = fd >= 0 ? fdopendir(fd) : NULL;
+	DIR *dir = opendir(name);
 	struct timespec newest = { 0 };
 	struct stat st;
 
-	if (!dir) {
-		if (fd >= 0)
-			close(fd);
+	if (!dir)
 		return fstatat(node->dir_fd, name, &st, 0) == 0 ? st.st_mtim : newest;
-	}
 	for (const struct dirent *e; (e = readdir(dir));) {
-		if (e->d_name[0] != '.' && fstatat(fd, e->d_name, &st, 0) == 0 &&
+		if (e->d_name[0] != '.' && fstatat(dirfd(dir), e->d_name, &st, 0) == 0 &&
 		    is_before(&newest, &st.st_mtim))
 			newest = st.st_mtim;
 	}

@@ -9,10 +9,6 @@
 
 #include "report-local.h"
 
-#ifndef PACKAGE_VERSION
-#define PACKAGE_VERSION "unversioned"
-#endif
-
 /* ---- sources ---- */
 
 const char *node_state(const struct node *node)

@@ -165,10 +165,6 @@ static void create_node(struct supervisor *sup)
 	rand_bytes(&seed, sizeof(seed));
 	rng_seed(&sup->rng, seed);
 	sup->node.started_ms = clock_mono_ms();
-	/* Not the default loop: that one reaps every child by itself. */
-	sup->node.loop = ev_loop_new(EVFLAG_AUTO | EVFLAG_NOENV);
-	if (!sup->node.loop)
-		fatal(EX_OSERR, "libev finds no usable backend");
 	upgrade_adopt_children(sup);
 	spawn_locate(&sup->node);
 	datadir_open(sup);
@@ -232,6 +228,10 @@ int main(int argc, char **argv, char **envp)
 	services_install(service_rows);
 	mode = options_parse(argc, argv, upgrade_check_begin);
 	raise_open_files();
+	/* Not the default loop: that one reaps every child by itself. */
+	sup->node.loop = ev_loop_new(EVFLAG_AUTO | EVFLAG_NOENV);
+	if (!sup->node.loop)
+		fatal(EX_OSERR, "libev finds no usable backend");
 	load_settings(sup, mode);
 	region_limit_stack();
 	set_oom_score(OOM_SCORE_SUPERVISOR); /* the unit file sets it too */

@@ -93,7 +93,7 @@ struct node {
 	struct settings given_settings;
 	struct buf given_users;
 
-	char dir[1024]; /* the data directory; absolute */
+	char dir[1024]; /* the data directory, which is the working directory; absolute */
 	int dir_fd;
 	bool is_dir_read_only; /* a cache without lock, control socket and state files */
 

@@ -22,9 +22,9 @@ void notify_retry(const struct node *node);
 /* True if there is a manager to talk to. */
 bool notify_is_on(void);
 
-/* Sends one datagram, with a copy of `fd` unless that is -1. Returns 0, -ENOTCONN without a
- * manager, or another negative errno. -EAGAIN means that the manager is slow to read: at once, or
- * with may_wait after some seconds. */
+/* Sends one datagram, with a copy of `fd` unless that is -1. There must be a manager. Returns 0
+ * or a negative errno, which errno has too. -EAGAIN means that the manager is slow to read: at
+ * once, or with may_wait after some seconds. */
 int notify_send_fd(const char *text, int fd, bool may_wait);
 
 /* RELOADING=1 with the time stamp that Type=notify-reload insists on. */

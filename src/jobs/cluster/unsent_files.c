@@ -261,18 +261,14 @@ static void start_exporter(const struct node *node)
 static int survey(const struct node *node)
 {
 	struct survey *s = &unsent.surveying;
-	const int fd = openat(node->dir_fd, UNSENT_DIR, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	DIR *dir = fd >= 0 ? fdopendir(fd) : NULL;
-	const int err = errno;
+	DIR *dir = opendir(UNSENT_DIR);
 
+	(void)node;
 	*s = (struct survey){ 0 };
-	if (dir == NULL) {
-		if (fd >= 0)
-			close(fd);
-		return err == ENOENT ? 0 : -err;
-	}
+	if (dir == NULL)
+		return errno == ENOENT ? 0 : -errno;
 	for (const struct dirent *e; (e = readdir(dir)) != NULL;) {
-		const enum unsent_kind kind = unsent_kind_of(fd, e->d_name);
+		const enum unsent_kind kind = unsent_kind_of(dirfd(dir), e->d_name);
 
 		s->finished += kind == UNSENT_FILE || kind == UNSENT_KEPT_LINKS;
 		if (kind == UNSENT_UNEXPORTED && strchr(e->d_name, '.') == NULL)

@@ -135,16 +135,12 @@ static void change_rule(const struct node *node, const char *stored)
  * there is an RDB file to load, the server would come up empty. */
 static void tell_of_old_logs(const struct node *node)
 {
-	int fd = openat(node->dir_fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	DIR *d = fd >= 0 ? fdopendir(fd) : NULL;
+	DIR *d = opendir(".");
 	struct dirent *entry;
 	char newest[256] = "";
 
-	if (!d) {
-		if (fd >= 0)
-			close(fd);
+	if (!d)
 		return;
-	}
 	while ((entry = readdir(d))) {
 		if (strncmp(entry->d_name, LOG_OLD_PREFIX, strlen(LOG_OLD_PREFIX)) == 0 &&
 		    strcmp(entry->d_name, newest) > 0)

@@ -21,7 +21,6 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -101,14 +100,7 @@ static _Noreturn void become_role(const struct slot *slot, int control, int life
 	char index[16], generation[16];
 	char *argv[] = { (char *)spawn_program_name(slot->role), index, generation, NULL };
 
-	setsid(); /* Ctrl-C in the supervisor's terminal is the supervisor's business */
-	reset_signals();
-	prctl(PR_SET_PDEATHSIG, SIGCONT);
-	if (getppid() != supervisor)
-		_exit(EX_TEMPFAIL);
-	/* For the role's seccomp filter, and so that no program it may start gains a privilege. */
-	if (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) != 0)
-		log_warn("cannot set no_new_privs: %m");
+	spawn_begin_child(supervisor, SIGCONT);
 	set_limits(slot);
 	settings_drop_secret_variables();
 	tune_memcpy();

@@ -390,8 +390,9 @@ void spawn_set_timer(struct ev_loop *loop, ev_timer *timer, const struct policy_
  * against each process; killing a worker is a pause, killing a proxy loses connections. */
 enum { OOM_SCORE_WORKER = 500, OOM_SCORE_PROXY = -300, OOM_SCORE_HELPER = 1000 };
 
-/* In the child, between fork and exec. */
-void reset_signals(void);
+/* The first step of a child. It gets `orphan_signal` when the supervisor dies, and exits if that
+ * has happened already. */
+void spawn_begin_child(pid_t supervisor, int orphan_signal);
 
 void set_oom_score(int score);
 

@@ -137,8 +137,7 @@ static bool apply(struct child *c, enum slot_event event)
 	const struct policy_step step = policy_next(&c->policy, event, &limits, clock_mono_ms(),
 						    (uint32_t)rng_u64(&sup->rng));
 
-	if (sup->node.loop)
-		spawn_set_timer(sup->node.loop, &c->timer, &step);
+	spawn_set_timer(sup->node.loop, &c->timer, &step);
 	if (c->service.pid != 0 && (step.actions & (SLOT_DO_ASK | SLOT_DO_TERM)))
 		kill(c->service.pid, SIGTERM);
 	if (c->service.pid != 0 && (step.actions & (SLOT_DO_ABORT | SLOT_DO_KILL)))
@@ -204,11 +203,9 @@ static void unwatch(struct child *c)
 {
 	struct ev_loop *loop = c->service.node->loop;
 
-	if (loop) {
-		ev_io_stop(loop, &c->death);
-		ev_io_stop(loop, &c->reader);
-		ev_timer_stop(loop, &c->timer);
-	}
+	ev_io_stop(loop, &c->death);
+	ev_io_stop(loop, &c->reader);
+	ev_timer_stop(loop, &c->timer);
 	close(c->death.fd);
 	if (c->reader.fd >= 0)
 		close(c->reader.fd);
@@ -334,9 +331,8 @@ static void watch(struct service service, int pidfd, int link)
 	list_append(&running, &c->link);
 	ev_io_set(&c->death, pidfd, EV_READ);
 	ev_io_set(&c->reader, link, EV_READ);
-	if (loop)
-		ev_io_start(loop, &c->death);
-	if (loop && link >= 0)
+	ev_io_start(loop, &c->death);
+	if (link >= 0)
 		ev_io_start(loop, &c->reader);
 	apply(c, SLOT_HELLO);
 	apply(c, is_kept(service.id) ? SLOT_READY : SLOT_GRANTED);

@@ -19,10 +19,6 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/export.h"
 
-#ifndef P_PIDFD
-#define P_PIDFD 3
-#endif
-
 const char *spawn_program_name(enum role role)
 {
 	if (role == ROLE_GOSSIP)
@@ -47,7 +43,7 @@ void spawn_locate(const struct node *node)
 /* What is sent to all processes of a name, or by a terminal, is meant for the supervisor: a role
  * that died of it would be a pause, or connections lost, for nothing. A file that may not grow is
  * an error of the call. */
-void reset_signals(void)
+static void reset_signals(void)
 {
 	static const int ignored[] = { SIGHUP,  SIGINT,  SIGQUIT,   SIGUSR1, SIGUSR2, SIGALRM,
 				       SIGPIPE, SIGXFSZ, SIGVTALRM, SIGPROF, SIGIO };
@@ -59,6 +55,18 @@ void reset_signals(void)
 		signal(ignored[i], SIG_IGN);
 	sigemptyset(&none);
 	sigprocmask(SIG_SETMASK, &none, NULL);
+}
+
+void spawn_begin_child(pid_t supervisor, int orphan_signal)
+{
+	setsid(); /* Ctrl-C in the supervisor's terminal is the supervisor's business */
+	reset_signals();
+	prctl(PR_SET_PDEATHSIG, orphan_signal);
+	if (getppid() != supervisor)
+		_exit(EX_TEMPFAIL);
+	/* For a seccomp filter, and so that no program it may start gains a privilege. */
+	if (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) != 0)
+		log_warn("cannot set no_new_privs: %m");
 }
 
 /* Best effort: without the privilege to lower its score a process keeps the one it inherited. */
@@ -77,18 +85,13 @@ void set_oom_score(int score)
  * and reaped. */
 int open_child(pid_t pid)
 {
-	int pidfd = (int)syscall(SYS_pidfd_open, pid, 0u);
-	int err;
+	const int pidfd = (int)syscall(SYS_pidfd_open, pid, 0u), err = -errno;
 
-	if (pidfd < 0) {
-		err = -errno;
-		kill(pid, SIGKILL);
-		while (waitpid(pid, NULL, 0) < 0 && errno == EINTR)
-			;
-		return err;
-	}
-	io_set_cloexec(pidfd, true);
-	return pidfd;
+	if (pidfd >= 0)
+		return pidfd;
+	kill(pid, SIGKILL);
+	TEMP_FAILURE_RETRY(waitpid(pid, NULL, 0));
+	return err;
 }
 
 void spawn_set_timer(struct ev_loop *loop, ev_timer *timer, const struct policy_step *step)
@@ -185,13 +188,7 @@ static bool set_descriptors(const struct launch *l, int program)
 /* The child's side of the fork. It has nothing to finish when the supervisor dies. */
 static _Noreturn void become_service(const struct launch *l, int program, pid_t supervisor)
 {
-	setsid();
-	reset_signals();
-	prctl(PR_SET_PDEATHSIG, SIGKILL);
-	if (getppid() != supervisor)
-		_exit(EX_TEMPFAIL);
-	if (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) != 0)
-		log_warn("cannot set no_new_privs: %m");
+	spawn_begin_child(supervisor, SIGKILL);
 	if (setpriority(PRIO_PROCESS, 0, getpriority(PRIO_PROCESS, 0) + l->nice) != 0)
 		log_debug("priority of %s: %m", l->argv[0]);
 	set_oom_score(OOM_SCORE_HELPER);
@@ -263,13 +260,8 @@ int spawn_service(const struct node *node, const struct service_row *row, int pi
 
 bool spawn_has_ended(int pidfd, siginfo_t *ret)
 {
-	int result;
-
 	*ret = (siginfo_t){ 0 };
-	do {
-		result = waitid(P_PIDFD, (id_t)pidfd, ret, WEXITED | WNOHANG);
-	} while (result != 0 && errno == EINTR);
-	if (result != 0)
+	if (TEMP_FAILURE_RETRY(waitid(P_PIDFD, (id_t)pidfd, ret, WEXITED | WNOHANG)) != 0)
 		panic("waitid: errno %d", errno);
 	return ret->si_pid != 0;
 }

@@ -86,10 +86,9 @@ void notify_open(void)
 	unsetenv("WATCHDOG_PID");
 }
 
-/* Returns 0 or a negative errno, which errno has too. `fd` goes with the text, -1: none. */
-static int send_datagram(const char *text, size_t len, int fd, bool may_wait)
+int notify_send_fd(const char *text, int fd, bool may_wait)
 {
-	struct iovec part = { .iov_base = (char *)text, .iov_len = len };
+	struct iovec part = { .iov_base = (char *)text, .iov_len = strlen(text) };
 	union {
 		struct cmsghdr head;
 		char bytes[CMSG_SPACE(sizeof(int))];
@@ -98,7 +97,6 @@ static int send_datagram(const char *text, size_t len, int fd, bool may_wait)
 			      .msg_namelen = notify_address_len,
 			      .msg_iov = &part,
 			      .msg_iovlen = 1 };
-	ssize_t n;
 
 	if (fd >= 0) {
 		control.head = (struct cmsghdr){ .cmsg_level = SOL_SOCKET,
@@ -108,20 +106,14 @@ static int send_datagram(const char *text, size_t len, int fd, bool may_wait)
 		msg.msg_control = control.bytes;
 		msg.msg_controllen = sizeof(control.bytes);
 	}
-	do {
-		n = sendmsg(notify_socket, &msg, MSG_NOSIGNAL | (may_wait ? 0 : MSG_DONTWAIT));
-	} while (n < 0 && errno == EINTR);
-	return n < 0 ? -errno : 0;
+	const int flags = MSG_NOSIGNAL | (may_wait ? 0 : MSG_DONTWAIT);
+
+	return TEMP_FAILURE_RETRY(sendmsg(notify_socket, &msg, flags)) < 0 ? -errno : 0;
 }
 
 bool notify_is_on(void)
 {
 	return notify_address_len > 0;
-}
-
-int notify_send_fd(const char *text, int fd, bool may_wait)
-{
-	return notify_is_on() ? send_datagram(text, strlen(text), fd, may_wait) : -ENOTCONN;
 }
 
 static bool starts_with(const char *text, const char *prefix)
@@ -142,13 +134,11 @@ void notify_send(const char *fmt, ...)
 	va_end(ap);
 	if (len < 0)
 		return;
-	if ((size_t)len >= sizeof(text))
-		len = (int)sizeof(text) - 1;
-	int err = send_datagram(text, (size_t)len, -1, false);
+	int err = notify_send_fd(text, -1, false);
 	if (err != 0)
 		log_debug("systemd was not notified: %m");
 	if (starts_with(text, "READY=1") && err == -EAGAIN)
-		memcpy(unsent_ready, text, (size_t)len + 1);
+		memcpy(unsent_ready, text, strlen(text) + 1);
 	else if (starts_with(text, "READY=1") || starts_with(text, "RELOADING=1") ||
 		 starts_with(text, "STOPPING=1"))
 		unsent_ready[0] = '\0';

@@ -63,9 +63,6 @@ void upgrade_check_finish(struct supervisor *sup)
 {
 	char value[SETTINGS_VALUE_MAX];
 
-	sup->node.loop = ev_loop_new(EVFLAG_AUTO | EVFLAG_NOENV);
-	if (!sup->node.loop)
-		fatal(EX_OSERR, "libev finds no usable backend");
 	require_creatable(&sup->node.settings, "logfile", sup->node.settings.logfile);
 	require_creatable(&sup->node.settings, "pidfile", sup->node.settings.pidfile);
 	spawn_locate(&sup->node);
