@@ -260,8 +260,8 @@ static bool save_password(struct file_job *t)
 	users_copy(&t->given_users, &given);
 	users_copy(&wanted, &given);
 	(void)users_set_password(&wanted, t->settings.requirepass);
-	t->has_saved_default = users_have_same_default(&given, &t->users);
-	if (!t->has_saved_default && !users_have_same_default(&given, &wanted)) {
+	t->has_saved_default = users_have_same(&given, &t->users, &users_default_name);
+	if (!t->has_saved_default && !users_have_same(&given, &wanted, &users_default_name)) {
 		err = io_read_file(path, ACL_TEXT_MAX, &old);
 		if (err == 0) {
 			users_save_default(&t->settings, t->given.requirepass, &t->users, &old,

@@ -138,28 +138,15 @@ static void put_setting(const struct node *node, const struct settings *files, e
 
 /* ---- users ---- */
 
-static bool lines_differ(const struct buf *a, const struct buf *b, const struct arg *name)
-{
-	const struct users_line x = users_text_find(a, name), y = users_text_find(b, name);
-
-	return x.end - x.begin != y.end - y.begin ||
-	       memcmp(a->data + x.begin, b->data + y.begin, x.end - x.begin) != 0;
-}
-
 static const char *user_source(const struct node *node, const struct arg *name)
 {
 	const struct settings *s = &node->given_settings;
-	struct buf implied = { 0 };
-	const bool is_implied = users_is_default(name) &&
-				!users_add_default(&implied, s->requirepass) &&
-				users_have_same_default(&implied, &node->users);
 
-	buf_free(&implied);
 	if (config_replicates_users(s))
 		return "cluster";
-	if (lines_differ(&node->given_users, &node->users, name))
+	if (!users_have_same(&node->given_users, &node->users, name))
 		return "command";
-	if (is_implied)
+	if (users_is_default(name) && users_default_is_implied(&node->users, s->requirepass))
 		return configured_source(s, SETTING_ID_requirepass);
 	if (s->has_user_options)
 		return options_config_path() ? "file/option" : "option";
@@ -170,7 +157,7 @@ static void put_user(const struct node *node, const struct buf *files, const str
 		     bool is_json, struct buf *out)
 {
 	char text[ACL_NAME_MAX + 1], value[64] = "absent";
-	const bool is_changed = lines_differ(&node->given_users, &node->users, name);
+	const bool is_changed = !users_have_same(&node->given_users, &node->users, name);
 	struct row row = { .name = text, .value = value, .source = user_source(node, name) };
 	struct acl_user u;
 
@@ -183,8 +170,8 @@ static void put_user(const struct node *node, const struct buf *files, const str
 	acl_user_free(&u);
 	row.is[UNSAVED] = is_changed && !config_replicates_users(&node->settings);
 	row.is[OVERRIDDEN] = is_changed && users_text_find(&node->given_users, name).is_there;
-	row.is[PENDING_RELOAD] = lines_differ(files, &node->given_users, name) &&
-				 lines_differ(files, &node->users, name);
+	row.is[PENDING_RELOAD] = !users_have_same(files, &node->given_users, name) &&
+				 !users_have_same(files, &node->users, name);
 	row.is[EDIT_DROPPED] = users_text_find(dropped_edits_users(), name).is_there;
 	put_row(&row, is_json, out);
 }

@@ -94,12 +94,11 @@ static struct replaced replaced_of(const struct settings *s, enum settings_id id
 
 static void encode_users(const char *label, const struct buf *users, struct buf *out)
 {
-	for (size_t at = 0, len; at < users->len; at += len) {
-		const char *line = users->data + at;
+	struct users_entry user;
 
-		len = (size_t)((const char *)memchr(line, '\n', users->len - at) - line) + 1;
+	for (size_t at = 0, begin = 0; users_text_next(users, &at, &user); begin = at) {
 		buf_append_str(out, label);
-		buf_append(out, line, len);
+		buf_append(out, users->data + begin, at - begin);
 	}
 }
 
@@ -310,15 +309,10 @@ static bool decode_users(struct side *side)
 static void apply_patch_lines(struct side *side)
 {
 	const struct buf *lines = &side->patch_lines;
-	struct buf patch = { 0 };
+	struct users_entry user;
 
-	for (size_t at = 0; at < lines->len; at += patch.len) {
-		patch.data = lines->data + at;
-		patch.len =
-			(size_t)((char *)memchr(patch.data, '\n', lines->len - at) - patch.data) +
-			1;
-		users_text_apply(&side->users, &patch);
-	}
+	for (size_t at = 0, begin = 0; users_text_next(lines, &at, &user); begin = at)
+		users_text_apply(&side->users, &(struct buf){ lines->data + begin, at - begin, 0 });
 	users_copy(&side->user_lines, &side->users);
 	buf_clear(&side->users);
 }

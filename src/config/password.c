@@ -59,20 +59,15 @@ struct match {
 /* Looks for a password of the default user by the beginning of its digest. */
 static struct match find_password(const struct buf *users, struct digest prefix)
 {
-	const struct arg name = arg_of_text("default");
-	const struct users_line line = users_text_find(users, &name);
 	struct match m = { .digest = { NO_PASSWORD } };
 	struct acl_user u;
 
-	acl_user_init(&u, false);
-	if (line.is_there &&
-	    !acl_user_parse(&u, users->data + line.rules, line.end - line.rules - 1, false)) {
-		m.can_log_in = u.is_on && (u.has_nopass || u.password_count > 0);
-		m.is_found = u.has_nopass && begins_with(&m.digest, &prefix);
-		for (uint32_t i = 0; i < u.password_count && !m.is_found; i++) {
-			acl_write_hash(u.passwords[i], m.digest.text);
-			m.is_found = begins_with(&m.digest, &prefix);
-		}
+	users_parse(users, &users_default_name, &u);
+	m.can_log_in = u.is_on && (u.has_nopass || u.password_count > 0);
+	m.is_found = u.has_nopass && begins_with(&m.digest, &prefix);
+	for (uint32_t i = 0; i < u.password_count && !m.is_found; i++) {
+		acl_write_hash(u.passwords[i], m.digest.text);
+		m.is_found = begins_with(&m.digest, &prefix);
 	}
 	acl_user_free(&u);
 	return m;
@@ -144,8 +139,7 @@ void password_put_note(const struct buf *users, const struct buf *lines, const c
 bool password_needs_saving(const struct buf *users, const struct buf *lines,
 			   const char *requirepass)
 {
-	const struct arg name = arg_of_text("default");
-	const struct users_line line = users_text_find(users, &name);
+	const struct users_line line = users_text_find(users, &users_default_name);
 	struct note note;
 
 	if (find_note(lines, &note))
@@ -167,10 +161,9 @@ static const char *replace_password(struct buf *users, struct digest prefix,
 	if (strcmp(old.digest.text, NO_PASSWORD) != 0)
 		snprintf(removal, sizeof(removal), "!%s", old.digest.text);
 	snprintf(addition, sizeof(addition), "#%s", new->text);
-	const struct arg name = arg_of_text("default"),
-			 rules[] = { arg_of_text(removal), arg_of_text(addition) };
+	const struct arg rules[] = { arg_of_text(removal), arg_of_text(addition) };
 
-	return users_set(users, &name, 2, rules, false);
+	return users_set(users, &users_default_name, 2, rules, false);
 }
 
 /* Returns false unless the record is about this note. */

@@ -35,8 +35,6 @@ const char *users_set_password(struct buf *users, const char *requirepass);
 const char *users_copy_default(struct buf *users, const struct buf *from);
 /* Gives the default user the passwords that it has in `from`. */
 const char *users_copy_passwords(struct buf *users, const struct buf *from);
-/* Adds the default user with all permissions, unless it is defined. */
-const char *users_add_default(struct buf *users, const char *requirepass);
 
 /* Changes that leave `users` as they are, and are collected in a patch (users_text.c). All other
  * members begin as zero. The caller frees the patch. */
@@ -59,7 +57,10 @@ bool users_edit_delete(struct users_edit *edit, const struct arg *name);
 
 void users_copy(struct buf *to, const struct buf *from);
 bool users_are_equal(const struct buf *a, const struct buf *b);
-bool users_have_same_default(const struct buf *a, const struct buf *b);
+/* Compares the lines of one user, who may be missing. */
+bool users_have_same(const struct buf *a, const struct buf *b, const struct arg *name);
+/* Returns true if the default user is the one that this requirepass gives without a line. */
+bool users_default_is_implied(const struct buf *users, const char *requirepass);
 
 /* Reads one user of a text or a patch. Returns false if it is missing or deleted; it is then off
  * and has no password. The caller calls acl_user_free(). */

@@ -207,23 +207,23 @@ bool users_are_equal(const struct buf *a, const struct buf *b)
 }
 
 /* Points into `users`. */
-static struct buf default_line(const struct buf *users)
+static struct buf line_of(const struct buf *users, const struct arg *name)
 {
-	const struct users_line p = users_text_find(users, &users_default_name);
+	const struct users_line p = users_text_find(users, name);
 
 	return (struct buf){ .data = users->data + p.begin, .len = p.end - p.begin };
 }
 
-bool users_have_same_default(const struct buf *a, const struct buf *b)
+bool users_have_same(const struct buf *a, const struct buf *b, const struct arg *name)
 {
-	const struct buf line_a = default_line(a), line_b = default_line(b);
+	const struct buf line_a = line_of(a, name), line_b = line_of(b, name);
 
 	return users_are_equal(&line_a, &line_b);
 }
 
 const char *users_copy_default(struct buf *users, const struct buf *from)
 {
-	const struct buf line = default_line(from);
+	const struct buf line = line_of(from, &users_default_name);
 	const struct users_line p = users_text_find(users, &users_default_name);
 
 	if (users->len - (p.end - p.begin) + line.len > ACL_TEXT_MAX)
@@ -269,7 +269,7 @@ struct load {
 	char included[PATH_MAX];
 	bool opens_channels;
 	struct entry *at;
-	size_t count;
+	size_t count, capacity;
 	struct buf *errors;
 };
 
@@ -297,7 +297,7 @@ static uint32_t split(const char *line, size_t len, struct arg *words)
 
 const char *users_copy_passwords(struct buf *users, const struct buf *from)
 {
-	const struct buf line = default_line(from);
+	const struct buf line = line_of(from, &users_default_name);
 	struct arg *words = mem_alloc((line.len / 2 + 1) * sizeof(*words));
 	const uint32_t n = split(line.data, line.len - 1, words);
 	const struct arg nopass = { (const uint8_t *)"nopass", 6 };
@@ -392,8 +392,7 @@ static void take_words(struct load *l, int number, uint32_t n, const struct arg 
 		buf_free(&e.line);
 		return;
 	}
-	if ((l->count & (l->count - 1)) == 0)
-		l->at = mem_realloc(l->at, (l->count ? 2 * l->count : 1) * sizeof(*l->at));
+	MEM_MAKE_ROOM(l->at, l->count, l->capacity, 1);
 	l->at[l->count++] = e;
 }
 
@@ -460,18 +459,27 @@ static void put_all(struct load *l, struct buf *out)
 		buf_printf(l->errors, "%s: %s. ", l->source, TOO_MANY);
 }
 
-const char *users_add_default(struct buf *users, const char *requirepass)
+/* Adds the default user with all permissions, unless it is defined. */
+static const char *add_default(struct buf *users, const char *requirepass)
 {
-	static const char *const rights[] = { "on", "~*", "&*", "+@all" };
-	struct arg rules[4];
-	const char *why;
+	const struct arg rules[] = { arg_of_text("on"), arg_of_text("~*"), arg_of_text("&*"),
+				     arg_of_text("+@all") };
 
 	if (users_text_find(users, &users_default_name).is_there)
 		return NULL;
-	for (size_t i = 0; i < 4; i++)
-		rules[i] = (struct arg){ (const uint8_t *)rights[i], (uint32_t)strlen(rights[i]) };
-	why = users_set(users, &users_default_name, 4, rules, false);
+	const char *why = users_set(users, &users_default_name, 4, rules, false);
+
 	return why ? why : users_set_password(users, requirepass);
+}
+
+bool users_default_is_implied(const struct buf *users, const char *requirepass)
+{
+	struct buf implied = { 0 };
+	const bool is_same = !add_default(&implied, requirepass) &&
+			     users_have_same(&implied, users, &users_default_name);
+
+	buf_free(&implied);
+	return is_same;
 }
 
 static bool read_acl_file(const char *file, const char *dir, struct buf *text, struct buf *errors)
@@ -511,7 +519,7 @@ bool users_load(struct settings *s, const char *source, const struct buf *lines,
 		buf_free(&l.at[i].line);
 	mem_free(l.at);
 	if (errors->len == 0) {
-		const char *why = users_add_default(out, s->requirepass);
+		const char *why = add_default(out, s->requirepass);
 
 		if (!why)
 			why = password_follow(out, s->aclfile[0] ? &text : lines, s);

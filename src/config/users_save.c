@@ -5,27 +5,17 @@
 
 #include "bulkhead/base/password_note.h"
 
-static struct users_line find_default(const struct buf *users)
-{
-	return users_text_find(users, &(struct arg){ (const uint8_t *)"default", 7 });
-}
-
 /* Returns true if the default user needs no line, so that requirepass stays the only copy of its
  * password. An ACL file keeps its copy, because Redis ignores requirepass beside such a file. */
 static bool is_implied(const struct settings *s, const char *configured, const struct buf *users)
 {
-	struct buf implied = { 0 };
-	const bool is_same = !users_add_default(&implied, configured) &&
-			     users_have_same_default(&implied, users);
-
-	buf_free(&implied);
-	return is_same && !(s->aclfile[0] && configured[0]);
+	return users_default_is_implied(users, configured) && !(s->aclfile[0] && configured[0]);
 }
 
 static void put_default(const struct settings *s, const char *configured, const struct buf *users,
 			const struct buf *old, struct buf *out)
 {
-	const struct users_line line = find_default(users);
+	const struct users_line line = users_text_find(users, &users_default_name);
 
 	if (is_implied(s, configured, users))
 		return;
@@ -36,7 +26,7 @@ static void put_default(const struct settings *s, const char *configured, const 
 void users_save_all(const struct settings *s, const char *configured, const struct buf *users,
 		    const struct buf *old, struct buf *out)
 {
-	const struct users_line line = find_default(users);
+	const struct users_line line = users_text_find(users, &users_default_name);
 
 	buf_reserve(out, users->len);
 	buf_append(out, users->data, line.begin);
