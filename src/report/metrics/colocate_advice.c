@@ -37,37 +37,37 @@ struct adviser {
 /* ---- tags ---- */
 
 /* Returns the bytes that decide the key's partition. */
-static struct key_text tag_of(const struct colocate_rule *rule, struct key_text name)
+static struct slice tag_of(const struct colocate_rule *rule, struct slice name)
 {
 	const uint8_t *open = memchr(name.ptr, '{', name.len);
 	const uint8_t *close =
 		open ? memchr(open, '}', (size_t)(name.ptr + name.len - open)) : NULL;
 
 	if (close && close > open + 1)
-		return (struct key_text){ open + 1, (size_t)(close - open - 1) };
+		return (struct slice){ open + 1, (size_t)(close - open - 1) };
 	const struct colocate_tag tag = colocate_tag_of(rule, name.ptr, name.len);
-	return (struct key_text){ tag.ptr, tag.len };
+	return (struct slice){ tag.ptr, tag.len };
 }
 
 /* Moves `word`, which begins empty, to the rule's next pattern. Returns false after the last. */
-static bool next_pattern(const struct colocate_rule *rule, struct key_text *word)
+static bool next_pattern(const struct colocate_rule *rule, struct slice *word)
 {
 	const char *at = word->ptr ? (const char *)word->ptr + word->len : rule->text;
 
 	at += *at == ' ';
-	*word = (struct key_text){ (const uint8_t *)at, strcspn(at, " ") };
+	*word = (struct slice){ (const uint8_t *)at, strcspn(at, " ") };
 	return word->len > 0;
 }
 
-static bool has_fixed_tag(struct key_text pattern, struct key_text tag)
+static bool has_fixed_tag(struct slice pattern, struct slice tag)
 {
 	return pattern.len > tag.len && pattern.ptr[pattern.len - tag.len - 1] == '=' &&
 	       memcmp(pattern.ptr + pattern.len - tag.len, tag.ptr, tag.len) == 0;
 }
 
-static bool is_named_by(const struct colocate_rule *rule, struct key_text tag)
+static bool is_named_by(const struct colocate_rule *rule, struct slice tag)
 {
-	for (struct key_text pattern = { 0 }; next_pattern(rule, &pattern);) {
+	for (struct slice pattern = { 0 }; next_pattern(rule, &pattern);) {
 		if (has_fixed_tag(pattern, tag))
 			return true;
 	}
@@ -75,9 +75,9 @@ static bool is_named_by(const struct colocate_rule *rule, struct key_text tag)
 }
 
 /* A name that patterns use as their tag has it too: `celery` must stay with `unacked`. */
-static bool has_tag(const struct colocate_rule *rule, struct key_text name)
+static bool has_tag(const struct colocate_rule *rule, struct slice name)
 {
-	const struct key_text tag = tag_of(rule, name);
+	const struct slice tag = tag_of(rule, name);
 
 	return tag.ptr != name.ptr || tag.len != name.len || is_named_by(rule, name);
 }
@@ -85,7 +85,7 @@ static bool has_tag(const struct colocate_rule *rule, struct key_text name)
 /* Returns true if the tag is a part of the name that includes the id. */
 static bool has_id_in_tag(const struct colocate_rule *rule, const struct family_key *k)
 {
-	const struct key_text tag = tag_of(rule, k->name);
+	const struct slice tag = tag_of(rule, k->name);
 	const uintptr_t offset = (uintptr_t)k->id.ptr - (uintptr_t)tag.ptr;
 
 	return k->id.len > 0 && offset < tag.len;
@@ -93,10 +93,10 @@ static bool has_id_in_tag(const struct colocate_rule *rule, const struct family_
 
 static bool has_one_tag(const struct colocate_rule *rule, const struct family_request *r)
 {
-	const struct key_text first = tag_of(rule, r->key[0].name);
+	const struct slice first = tag_of(rule, r->key[0].name);
 
 	for (unsigned i = 1; i < r->count; i++) {
-		if (!key_text_equal(first, tag_of(rule, r->key[i].name)))
+		if (!slice_equals(first, tag_of(rule, r->key[i].name)))
 			return false;
 	}
 	return true;
@@ -183,7 +183,7 @@ static void add_with_tag(struct adviser *a, struct buf *pattern, enum place plac
 	add_pattern(a, pattern, place);
 }
 
-static void add_name(struct adviser *a, struct key_text name, bool is_prefix, enum place place)
+static void add_name(struct adviser *a, struct slice name, bool is_prefix, enum place place)
 {
 	struct buf pattern = { 0 };
 
@@ -192,10 +192,9 @@ static void add_name(struct adviser *a, struct key_text name, bool is_prefix, en
 	add_with_tag(a, &pattern, place);
 }
 
-static bool has_new_tag(const struct adviser *a, struct key_text name)
+static bool has_new_tag(const struct adviser *a, struct slice name)
 {
-	return key_text_equal(tag_of(&a->proposed, name),
-			      (struct key_text){ (const uint8_t *)a->tag.data, a->tag.len });
+	return slice_equals(tag_of(&a->proposed, name), slice_of_buf(&a->tag));
 }
 
 static void for_each_key(struct adviser *a, unsigned group,
@@ -230,7 +229,7 @@ static void propose_ids(struct adviser *a, unsigned group)
 /* Chooses a tag that one of the group's fixed names has already, or else makes one from `name`. A
  * hash tag is best, because no rule can change it. Next is a tag that the rule names, because keys
  * outside the samples have it too. */
-static void choose_tag(struct adviser *a, unsigned group, struct key_text name)
+static void choose_tag(struct adviser *a, unsigned group, struct slice name)
 {
 	static const struct colocate_rule no_rule;
 	unsigned best = 0;
@@ -243,7 +242,7 @@ static void choose_tag(struct adviser *a, unsigned group, struct key_text name)
 		if (a->family_group[i] != group || family->has_ids ||
 		    !has_tag(&a->accepted, family->prefix))
 			continue;
-		const struct key_text tag = tag_of(&a->accepted, family->prefix);
+		const struct slice tag = tag_of(&a->accepted, family->prefix);
 		const unsigned rank = has_tag(&no_rule, family->prefix) ? 3
 				      : is_named_by(&a->accepted, tag)  ? 2
 									: 1;
@@ -282,20 +281,19 @@ static void propose_names(struct adviser *a, unsigned group)
 
 /* A script may get only a namespace as its key, such as jobs for jobs:wait. Returns the prefix with
  * its separator then, and otherwise `common`. */
-static struct key_text with_separator(const struct adviser *a, unsigned group,
-				      struct key_text common)
+static struct slice with_separator(const struct adviser *a, unsigned group, struct slice common)
 {
-	struct key_text longer = common;
+	struct slice longer = common;
 	bool is_name = false;
 
 	for (const struct family_request *r = a->f->request; r < a->end; r++) {
 		for (unsigned i = 0; i < r->count && is_in_group(a, r, group); i++) {
-			const struct key_text name = r->key[i].name;
+			const struct slice name = r->key[i].name;
 
 			if (name.len == common.len)
 				is_name = true;
 			else if (ispunct(name.ptr[common.len]))
-				longer = (struct key_text){ name.ptr, common.len + 1 };
+				longer = (struct slice){ name.ptr, common.len + 1 };
 		}
 	}
 	return is_name ? longer : common;
@@ -304,12 +302,12 @@ static struct key_text with_separator(const struct adviser *a, unsigned group,
 /* Scripts often use keys that they do not declare, under the prefix of those that they do. */
 static void propose_common_prefix(struct adviser *a, unsigned group)
 {
-	struct key_text common = a->f->family[group].prefix;
+	struct slice common = a->f->family[group].prefix;
 	bool has_script = false;
 
 	for (const struct family_request *r = a->f->request; r < a->end; r++) {
 		for (unsigned i = 0; i < r->count && is_in_group(a, r, group); i++) {
-			const struct key_text name = r->key[i].name;
+			const struct slice name = r->key[i].name;
 
 			has_script |= r->sample->kind == CLASS_SCRIPT;
 			while (common.len > name.len ||
@@ -329,8 +327,7 @@ static void propose_common_prefix(struct adviser *a, unsigned group)
 
 /* Adds the case of a pattern with braces in which they match `tag`, if it gives `name` that tag.
  * For bull:b:wait, {bull:*}:* becomes bull:b:*=TAG. */
-static void add_case(struct adviser *a, struct key_text word, struct key_text name,
-		     struct key_text tag)
+static void add_case(struct adviser *a, struct slice word, struct slice name, struct slice tag)
 {
 	const uint8_t *open = memchr(word.ptr, '{', word.len),
 		      *close = memchr(word.ptr, '}', word.len);
@@ -338,7 +335,7 @@ static void add_case(struct adviser *a, struct key_text word, struct key_text na
 	struct buf pattern = { 0 };
 
 	if (!open || !close || !colocate_parse((const char *)word.ptr, word.len, &alone, NULL) ||
-	    !has_tag(&alone, name) || !key_text_equal(tag_of(&alone, name), tag))
+	    !has_tag(&alone, name) || !slice_equals(tag_of(&alone, name), tag))
 		return;
 	buf_append(&pattern, word.ptr, (size_t)(open - word.ptr));
 	colocate_escape(&pattern, tag.ptr, tag.len);
@@ -349,14 +346,14 @@ static void add_case(struct adviser *a, struct key_text word, struct key_text na
 /* Gives the new tag to the key, and to those that the rule keeps with it, sampled or not. */
 static void replace_tag(struct adviser *a, const struct family_key *k)
 {
-	const struct key_text old = tag_of(&a->accepted, k->name);
+	const struct slice old = tag_of(&a->accepted, k->name);
 
 	if (has_new_tag(a, k->name) || has_id_in_tag(&a->accepted, k) ||
 	    memchr(k->name.ptr, '{', k->name.len))
 		return;
 	const bool is_first = !has_new_tag(a, old);
 
-	for (struct key_text word = { 0 }; next_pattern(&a->accepted, &word);) {
+	for (struct slice word = { 0 }; next_pattern(&a->accepted, &word);) {
 		if (is_first && has_fixed_tag(word, old)) {
 			struct buf pattern = { 0 };
 
@@ -384,9 +381,9 @@ static bool gathers_spread_keys(const struct adviser *a, const struct family_req
 	for (const struct family_key *k = r->key; k < r->key + r->count; k++) {
 		if (!key_family_is_spread(&a->f->family[k->family]))
 			continue;
-		const struct key_text tag = tag_of(&a->proposed, k->name);
+		const struct slice tag = tag_of(&a->proposed, k->name);
 
-		if (!key_text_equal(tag, tag_of(&a->accepted, k->name)) &&
+		if (!slice_equals(tag, tag_of(&a->accepted, k->name)) &&
 		    (k->id.len == 0 || has_id_in_tag(&a->accepted, k)) &&
 		    !has_id_in_tag(&a->proposed, k))
 			return true;

@@ -49,7 +49,7 @@ static void read_keys(struct family_request *r)
 	for (unsigned i = 0; i < s->count && i < KEY_SAMPLE_KEYS; at += s->len[i++]) {
 		if (s->len[i] == 0 || s->len[i] > sizeof(s->names) - at)
 			return;
-		r->key[r->count++].name = (struct key_text){ s->names + at, s->len[i] };
+		r->key[r->count++].name = (struct slice){ s->names + at, s->len[i] };
 	}
 }
 
@@ -80,7 +80,7 @@ static void add_stratum(struct key_families *f, const struct key_samples *sets, 
 /* ---- words ---- */
 
 /* An IPv4 address is one word. */
-static bool is_separator(struct key_text name, size_t at)
+static bool is_separator(struct slice name, size_t at)
 {
 	const uint8_t *p = name.ptr + at;
 
@@ -89,17 +89,17 @@ static bool is_separator(struct key_text name, size_t at)
 	return ispunct(*p) || *p == ' ';
 }
 
-static bool next_word(struct key_text name, size_t *at, struct key_text *word)
+static bool next_word(struct slice name, size_t *at, struct slice *word)
 {
 	while (*at < name.len && is_separator(name, *at))
 		++*at;
-	*word = (struct key_text){ name.ptr + *at, 0 };
+	*word = (struct slice){ name.ptr + *at, 0 };
 	for (; *at < name.len && !is_separator(name, *at); ++*at)
 		word->len++;
 	return word->len > 0;
 }
 
-static struct word *find_word(struct vocabulary *v, struct key_text text)
+static struct word *find_word(struct vocabulary *v, struct slice text)
 {
 	const uint64_t hash = hash_bytes(text.ptr, text.len);
 
@@ -123,7 +123,7 @@ static void add_weight(double weight[WORD_STRATA], const struct family_request *
 
 static void count_words(struct vocabulary *v, const struct family_request *r)
 {
-	struct key_text text;
+	struct slice text;
 
 	add_weight(v->weight, r);
 	for (unsigned i = 0; i < r->count; i++) {
@@ -139,7 +139,7 @@ static void count_words(struct vocabulary *v, const struct family_request *r)
 	}
 }
 
-static bool is_frequent(struct vocabulary *v, struct key_text text)
+static bool is_frequent(struct vocabulary *v, struct slice text)
 {
 	const struct word *w = find_word(v, text);
 	const unsigned share = isdigit(text.ptr[0]) ? NUMBER_SHARE : WORD_SHARE;
@@ -156,7 +156,7 @@ static bool is_frequent(struct vocabulary *v, struct key_text text)
 /* ---- ids ---- */
 
 /* Returns the number in a word such as "user42", and otherwise the word. */
-static struct key_text without_letters(struct key_text word)
+static struct slice without_letters(struct slice word)
 {
 	size_t letters = 0, end;
 	bool is_hex = true;
@@ -166,15 +166,15 @@ static struct key_text without_letters(struct key_text word)
 	for (end = letters; end < word.len && isdigit(word.ptr[end]);)
 		end++;
 	return end == word.len && end > letters && !is_hex
-		       ? (struct key_text){ word.ptr + letters, end - letters }
+		       ? (struct slice){ word.ptr + letters, end - letters }
 		       : word;
 }
 
 /* An id may have several words, as a UUID has, but no colon. A final number is an id however hot
  * its key is, except in a list of queues. So is the end of a truncated name. */
-static struct key_text find_id(struct vocabulary *v, struct key_text name, bool is_queue)
+static struct slice find_id(struct vocabulary *v, struct slice name, bool is_queue)
 {
-	struct key_text id = { 0 }, word;
+	struct slice id = { 0 }, word;
 
 	for (size_t at = 0; next_word(name, &at, &word);) {
 		const bool is_final_number = at == name.len && isdigit(word.ptr[0]) && !is_queue;
@@ -199,7 +199,7 @@ static enum key_relation relation_of(const struct family_request *r)
 	for (unsigned i = 0; i < r->count; i++) {
 		unsigned first = 0;
 
-		while (!key_text_equal(r->key[first].id, r->key[i].id))
+		while (!slice_equals(r->key[first].id, r->key[i].id))
 			first++;
 		fixed += r->key[i].id.len == 0;
 		ids += r->key[i].id.len > 0 && first == i;
@@ -215,11 +215,11 @@ static enum key_relation relation_of(const struct family_request *r)
 static unsigned find_family(struct key_families *f, const struct family_key *k)
 {
 	const bool has_id = k->id.len > 0;
-	const struct key_text prefix = { k->name.ptr,
-					 has_id ? (size_t)(k->id.ptr - k->name.ptr) : k->name.len };
+	const struct slice prefix = { k->name.ptr,
+				      has_id ? (size_t)(k->id.ptr - k->name.ptr) : k->name.len };
 
 	for (unsigned i = 0; i < f->count; i++) {
-		if (f->family[i].has_ids == has_id && key_text_equal(f->family[i].prefix, prefix))
+		if (f->family[i].has_ids == has_id && slice_equals(f->family[i].prefix, prefix))
 			return i;
 	}
 	if (f->count == FAMILIES_MAX)
@@ -228,10 +228,10 @@ static unsigned find_family(struct key_families *f, const struct family_key *k)
 	return f->count++;
 }
 
-static void note_id(struct key_family *family, struct key_text id)
+static void note_id(struct key_family *family, struct slice id)
 {
 	for (unsigned i = 0; i < family->id_count; i++) {
-		if (key_text_equal(family->id[i], id))
+		if (slice_equals(family->id[i], id))
 			return;
 	}
 	if (family->id_count < FAMILY_IDS)

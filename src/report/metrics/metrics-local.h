@@ -4,27 +4,17 @@
 
 #include <stdbool.h>
 #include <stddef.h>
-#include <string.h>
 
 #include "bulkhead/base/buf.h"
 #include "bulkhead/base/colocate.h"
 #include "bulkhead/base/settings.h"
+#include "bulkhead/crdt/wire.h"
 #include "bulkhead/ipc/key_samples.h"
 
 /* ---- key_families.c ---- */
 /* Groups sampled keys into families by their prefixes, and finds how requests combine them. */
 
 enum { FAMILIES_MAX = 256, FAMILY_IDS = 4, FAMILY_REQUESTS_MAX = 1024 };
-
-struct key_text {
-	const uint8_t *ptr;
-	size_t len;
-};
-
-static inline bool key_text_equal(struct key_text a, struct key_text b)
-{
-	return a.len == b.len && (a.len == 0 || memcmp(a.ptr, b.ptr, a.len) == 0);
-}
 
 enum key_relation {
 	RELATION_NONE,  /* one key, or arbitrary ones: MGET page:1 page:7 */
@@ -34,16 +24,16 @@ enum key_relation {
 
 /* One fixed name, or all names in which an id follows a prefix. */
 struct key_family {
-	struct key_text prefix;
+	struct slice prefix;
 	bool has_ids;
 	unsigned id_count;
-	struct key_text id[FAMILY_IDS]; /* the first distinct ones */
-	double weight, fixed_weight;    /* estimated accesses: all, and those with RELATION_FIXED */
-	double cross_shard_weight;      /* estimated requests */
+	struct slice id[FAMILY_IDS]; /* the first distinct ones */
+	double weight, fixed_weight; /* estimated accesses: all, and those with RELATION_FIXED */
+	double cross_shard_weight;   /* estimated requests */
 };
 
 struct family_key {
-	struct key_text name, id; /* the id is a part of the name; empty: none */
+	struct slice name, id; /* the id is a part of the name; empty: none */
 	unsigned family;
 };
 
