@@ -331,26 +331,23 @@ static bool rewrite(struct file_job *t)
 	return !t->settings.aclfile[0] || !has_new_password || save_password(t);
 }
 
-static bool perform(struct file_job *t)
-{
-	switch (t->action) {
-	case CONFIG_FILES_LOAD:
-		buf_clear(&t->users);
-		return options_load(&t->settings, &t->users, &t->error);
-	case CONFIG_FILES_LOAD_USERS:
-		return load_users(t);
-	case CONFIG_FILES_REWRITE:
-		return rewrite(t);
-	case CONFIG_FILES_SAVE_USERS:
-		break;
-	}
-	return save_users(t);
-}
-
 /* Returns 1 after a failure that t->error explains. */
 static int run(struct disk_job *job)
 {
-	return perform((struct file_job *)job) ? 0 : 1;
+	struct file_job *t = (struct file_job *)job;
+
+	switch (t->action) {
+	case CONFIG_FILES_LOAD:
+		buf_clear(&t->users);
+		return !options_load(&t->settings, &t->users, &t->error);
+	case CONFIG_FILES_LOAD_USERS:
+		return !load_users(t);
+	case CONFIG_FILES_REWRITE:
+		return !rewrite(t);
+	case CONFIG_FILES_SAVE_USERS:
+		break;
+	}
+	return !save_users(t);
 }
 
 /* ---- in the event loop ---------------------------------------------------------------------- */

@@ -163,7 +163,7 @@ static const char *replace_password(struct buf *users, struct digest prefix,
 	snprintf(addition, sizeof(addition), "#%s", new->text);
 	const struct arg rules[] = { arg_of_text(removal), arg_of_text(addition) };
 
-	return users_set(users, &users_default_name, 2, rules, false);
+	return users_set(users, &users_default_name, 2, rules);
 }
 
 /* Returns false unless the record is about this note. */

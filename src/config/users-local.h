@@ -30,7 +30,7 @@ bool users_load(struct settings *s, const char *source, const struct buf *lines,
 
 /* Each turns *users into what they are after the change. NULL, or why they stay as they were. */
 const char *users_set(struct buf *users, const struct arg *name, uint32_t n,
-		      const struct arg *rules, bool opens_channels);
+		      const struct arg *rules);
 const char *users_set_password(struct buf *users, const char *requirepass);
 const char *users_copy_default(struct buf *users, const struct buf *from);
 /* Gives the default user the passwords that it has in `from`. */

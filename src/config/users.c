@@ -181,11 +181,11 @@ static const char *apply_edit(struct buf *users, struct users_edit *edit, const 
 }
 
 const char *users_set(struct buf *users, const struct arg *name, uint32_t n,
-		      const struct arg *rules, bool opens_channels)
+		      const struct arg *rules)
 {
 	struct users_edit edit = { .users = users };
 
-	return apply_edit(users, &edit, users_edit_set(&edit, name, n, rules, opens_channels));
+	return apply_edit(users, &edit, users_edit_set(&edit, name, n, rules, false));
 }
 
 const char *users_set_password(struct buf *users, const char *requirepass)
@@ -308,7 +308,7 @@ const char *users_copy_passwords(struct buf *users, const struct buf *from)
 		if (words[i].ptr[0] == '#' || acl_compare(&words[i], &nopass) == 0)
 			words[kept++] = words[i];
 	}
-	const char *why = users_set(users, &users_default_name, kept, words, false);
+	const char *why = users_set(users, &users_default_name, kept, words);
 
 	mem_free(words);
 	return why;
@@ -467,7 +467,7 @@ static const char *add_default(struct buf *users, const char *requirepass)
 
 	if (users_text_find(users, &users_default_name).is_there)
 		return NULL;
-	const char *why = users_set(users, &users_default_name, 4, rules, false);
+	const char *why = users_set(users, &users_default_name, 4, rules);
 
 	return why ? why : users_set_password(users, requirepass);
 }

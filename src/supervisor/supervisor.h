@@ -111,7 +111,7 @@ struct proxy_segments {
 };
 
 struct segments {
-	uint64_t arena_bytes, page_bytes, replies_bytes, requests_bytes;
+	uint64_t arena_bytes, replies_bytes, requests_bytes;
 	int node;
 	struct nodepage *node_map;
 	int clock, clock_ro;

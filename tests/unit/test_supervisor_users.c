@@ -125,12 +125,12 @@ START_TEST(test_changes)
 	settings_init_defaults(&settings);
 	ck_assert(load(""));
 	for (size_t i = 0; i < 3; i += 2)
-		ck_assert_ptr_null(users_set(&users, &names[i], 2, rules, false));
+		ck_assert_ptr_null(users_set(&users, &names[i], 2, rules));
 	ck_assert_str_eq(terminated(&users),
 			 "user b on sanitize-payload resetchannels -@all +get\n"
 			 "user bb on sanitize-payload resetchannels -@all +get\n"
 			 "user default on nopass sanitize-payload ~* &* +@all\n");
-	ck_assert_ptr_nonnull(users_set(&users, &names[0], 1, &wrong, false));
+	ck_assert_ptr_nonnull(users_set(&users, &names[0], 1, &wrong));
 	ck_assert_uint_eq(delete_each(3, names), 2);
 	ck_assert_str_eq(terminated(&users),
 			 "user default on nopass sanitize-payload ~* &* +@all\n");
@@ -138,7 +138,7 @@ START_TEST(test_changes)
 	const struct arg odd[] = { word("default"), word("a b"), word("a\nuser"), word("") };
 	ck_assert_uint_eq(delete_each(1, odd), 0);
 	for (size_t i = 1; i < 4; i++)
-		ck_assert_ptr_nonnull(users_set(&users, &odd[i], 2, rules, false));
+		ck_assert_ptr_nonnull(users_set(&users, &odd[i], 2, rules));
 	ck_assert_ptr_null(users_set_password(&users, ""));
 	ck_assert_str_eq(terminated(&users),
 			 "user default on nopass sanitize-payload ~* &* +@all\n");
@@ -158,7 +158,7 @@ START_TEST(test_limits)
 
 		snprintf(pattern, sizeof(pattern), "~%01000d", i);
 		const struct arg rule = word(pattern);
-		why = users_set(&users, &big, 1, &rule, false);
+		why = users_set(&users, &big, 1, &rule);
 	}
 	ck_assert_ptr_nonnull(why);
 	ck_assert_uint_lt(users.len, ACL_USER_BYTES_MAX + 100);
@@ -179,7 +179,7 @@ START_TEST(test_change_near_the_limit)
 	ck_assert(load(lines.data));
 	ck_assert_uint_gt(users.len, ACL_TEXT_MAX - PATTERN);
 	size_t before = users.len;
-	ck_assert_ptr_null(users_set(&users, &name, 1, &rule, false));
+	ck_assert_ptr_null(users_set(&users, &name, 1, &rule));
 	ck_assert_uint_lt(users.len, before - PATTERN);
 	buf_free(&lines);
 }

@@ -93,7 +93,7 @@ void role_send_tail(const struct node *node, enum role role, uint32_t index, enu
 
 /* Sends a message to every granted process of a role. */
 void roles_broadcast(const struct node *node, enum role role, enum control_type type,
-		     const void *payload, size_t len, int fd);
+		     const void *payload, size_t len);
 
 /* Logs why the process cannot go on, and kills it. The restart policy decides what follows. */
 void role_fail(const struct node *node, enum role role, uint32_t index, const char *why);

@@ -63,7 +63,7 @@ static void tell_proxies(const struct node *node, enum reshard_step step)
 	buf_append(&message, &sw.order, sizeof(sw.order));
 	if (step == RESHARD_ATTACH)
 		buf_append(&message, node->settings.colocate, strlen(node->settings.colocate) + 1);
-	roles_broadcast(node, ROLE_PROXY, CONTROL_RESHARD, message.data, message.len, -1);
+	roles_broadcast(node, ROLE_PROXY, CONTROL_RESHARD, message.data, message.len);
 	buf_free(&message);
 }
 
@@ -139,7 +139,7 @@ static enum stage await_pause(struct reshard *r)
 static void begin_detach(struct reshard *r)
 {
 	tell_proxies(r->node, RESHARD_DETACH);
-	roles_broadcast(r->node, ROLE_GOSSIP, CONTROL_RESHARD, &sw.order, sizeof(sw.order), -1);
+	roles_broadcast(r->node, ROLE_GOSSIP, CONTROL_RESHARD, &sw.order, sizeof(sw.order));
 	sw.awaits_gossip = r->node->has_gossip;
 }
 
@@ -163,8 +163,8 @@ static void begin_cut(struct reshard *r)
 	sw.peers = count_peers(r->node);
 	sole_primary_begin_pause(r->node);
 	if (!FAULT_BREAKS("reshard.cut"))
-		roles_broadcast(r->node, ROLE_WORKER, CONTROL_RESHARD, &order, sizeof(order), -1);
-	roles_broadcast(r->node, ROLE_WORKER, CONTROL_UPGRADING, NULL, 0, -1);
+		roles_broadcast(r->node, ROLE_WORKER, CONTROL_RESHARD, &order, sizeof(order));
+	roles_broadcast(r->node, ROLE_WORKER, CONTROL_UPGRADING, NULL, 0);
 	r->node->shard_hooks->stop(r->node, false);
 }
 

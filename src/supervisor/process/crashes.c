@@ -214,7 +214,7 @@ static void send_to_all(struct supervisor *sup)
 	struct control_quarantine list[QUARANTINE_MAX];
 	uint32_t n = active_list(sup->crashes, list);
 
-	roles_broadcast(&sup->node, ROLE_PROXY, CONTROL_QUARANTINE, list, n * sizeof(list[0]), -1);
+	roles_broadcast(&sup->node, ROLE_PROXY, CONTROL_QUARANTINE, list, n * sizeof(list[0]));
 }
 
 /* The entry of a fingerprint, or the one to use for it: free, else the one that ended first.
@@ -432,8 +432,7 @@ void crashes_tell_peers(struct supervisor *sup)
 		memcpy(list[n++].command, c->request.command, sizeof(list->command));
 	}
 	if (sup->node.has_gossip)
-		roles_broadcast(&sup->node, ROLE_GOSSIP, CONTROL_CULPRITS, list, n * sizeof(*list),
-				-1);
+		roles_broadcast(&sup->node, ROLE_GOSSIP, CONTROL_CULPRITS, list, n * sizeof(*list));
 }
 
 void crashes_add(struct supervisor *sup, const struct crash *crash)

@@ -19,6 +19,7 @@
 #include "bulkhead/supervisor/service.h"
 
 #include "supervisor.h"
+#include "process/process-local.h"
 
 /* A thread in disk I/O exits only when that is done, so the interval grows. */
 #define POLL_FIRST_S 0.0005
@@ -77,13 +78,6 @@ static void on_poll(struct ev_loop *loop, ev_timer *w, int events)
 	ev_timer_again(loop, w);
 }
 
-/* Returns true while such a process of this slot exists. It may still change its files. */
-static bool early_exit_has_stuck(const struct slot *slot)
-{
-	return slot->early_exit.stuck_pid != 0 &&
-	       early_exit_is_unreaped(slot->early_exit.stuck_pid);
-}
-
 /* There is no exit status yet, so the signal is taken from the panic mark. */
 static bool read_dump(const struct slot *slot, siginfo_t *ret)
 {
@@ -120,7 +114,7 @@ void early_exit_check_stuck(struct slot *slot)
 	log_warn("%s %u (pid %d) has ended, but one of its threads is still waiting for a disk",
 		 role_name(slot->role), slot->index, (int)slot->pid);
 	/* While an earlier one exists, its successors get no WAL file. */
-	if (!early_exit_has_stuck(slot))
+	if (!slot_status(slot).has_stuck)
 		slot->early_exit.stuck_pid = slot->pid;
 	slot->early_exit.on_ended(slot, &info);
 }
@@ -148,7 +142,7 @@ bool early_exit_end_retired(const struct node *node, uint32_t shard, pid_t pid)
 	(void)kill(pid, SIGKILL);
 	if (!proc_is_stuck_exiting(pid, &status))
 		return false;
-	if (!early_exit_has_stuck(worker))
+	if (!slot_status(worker).has_stuck)
 		worker->early_exit.stuck_pid = pid;
 	return true;
 }

@@ -201,13 +201,6 @@ static enum heartbeat_state heartbeat_state_of(const struct slot *slot)
 	return slot->is_warned ? HEARTBEAT_STALLED : HEARTBEAT_OK;
 }
 
-/* Returns true for a worker whose shard is being copied from the peers. Proxies see it as held. */
-static bool slot_is_repairing(const struct slot *slot)
-{
-	return slot->role == ROLE_WORKER &&
-	       clockpage_is_repairing(slot->sup->node.clock_page, slot->index);
-}
-
 struct control_shard_state roles_shard_state(const struct slot *worker)
 {
 	struct control_shard_state state = { .shard = worker->index,
@@ -215,7 +208,9 @@ struct control_shard_state roles_shard_state(const struct slot *worker)
 					     .down_since_ms = worker->announced.down_since_ms,
 					     .heartbeat = heartbeat_state_of(worker) };
 
-	if (worker->policy.state == SLOT_HELD || slot_is_repairing(worker)) {
+	/* Proxies also see a shard as held while it is being copied from the peers. */
+	if (worker->policy.state == SLOT_HELD ||
+	    clockpage_is_repairing(worker->sup->node.clock_page, worker->index)) {
 		state.state = SHARD_HELD;
 		return state;
 	}
@@ -238,18 +233,18 @@ void roles_announce_shard(struct slot *worker)
 	if (worker->announced.state == SHARD_UP || now.down_since_ms == 0)
 		now.down_since_ms = clock_mono_ms();
 	worker->announced = now;
-	roles_broadcast(&worker->sup->node, ROLE_PROXY, CONTROL_SHARD_STATE, &now, sizeof(now), -1);
+	roles_broadcast(&worker->sup->node, ROLE_PROXY, CONTROL_SHARD_STATE, &now, sizeof(now));
 }
 
 void roles_broadcast(const struct node *node, enum role role, enum control_type type,
-		     const void *payload, size_t len, int fd)
+		     const void *payload, size_t len)
 {
 	struct slot *slot;
 
 	slots_each(slot, i, supervisor_of(node))
 	{
 		if (slot->role == role && slot->is_granted)
-			channel_send(&slot->channel, type, payload, len, fd);
+			channel_send(&slot->channel, type, payload, len, -1);
 	}
 }
 

@@ -157,7 +157,7 @@ static void have_shard(struct supervisor *sup, uint32_t i)
 	const uint32_t set = seg->node_map->shard_set;
 
 	must_have(sup, is_kept, "arena", i, set, seg->arena_bytes, &s->arena, &s->arena_ro);
-	must_have(sup, is_kept, "shardpage", i, set, seg->page_bytes, &s->page, &s->page_ro);
+	must_have(sup, is_kept, "shardpage", i, set, SHARDPAGE_BYTES, &s->page, &s->page_ro);
 	must_have(sup, is_kept, "replies", i, set, seg->replies_bytes, &s->replies, &s->replies_ro);
 	s->bell = must_create_bell();
 	have_crashpage(&sup->worker[i], is_kept, set);
@@ -285,7 +285,6 @@ void segments_open(struct supervisor *sup, bool (*keeps_link)(const struct slot 
 	struct segments *seg = &sup->segments;
 
 	seg->arena_bytes = (uint64_t)s->arena_gib << 30;
-	seg->page_bytes = SHARDPAGE_BYTES;
 	seg->replies_bytes = reply_segment_bytes(reply_ring_bytes_for((uint32_t)s->ring_bytes));
 	seg->requests_bytes =
 		request_segment_bytes(BH_SHARDS_MAX, (uint32_t)s->ring_bytes, s->slab_bytes);
@@ -375,7 +374,7 @@ void segments_send_worker(struct slot *worker)
 	send_common(worker);
 	segments_send(&worker->channel, SEGMENT_ARENA, worker->index, seg->arena_bytes, true,
 		      s->arena);
-	segments_send(&worker->channel, SEGMENT_SHARDPAGE, worker->index, seg->page_bytes, true,
+	segments_send(&worker->channel, SEGMENT_SHARDPAGE, worker->index, SHARDPAGE_BYTES, true,
 		      s->page);
 	segments_send(&worker->channel, SEGMENT_REPLIES, worker->index, seg->replies_bytes, true,
 		      s->replies);
@@ -386,7 +385,7 @@ void segments_send_worker(struct slot *worker)
 		/* For operations over several shards: ipc/fence.h. */
 		segments_send(&worker->channel, SEGMENT_ARENA, i, seg->arena_bytes, false,
 			      seg->shard[i].arena_ro);
-		segments_send(&worker->channel, SEGMENT_SHARDPAGE, i, seg->page_bytes, false,
+		segments_send(&worker->channel, SEGMENT_SHARDPAGE, i, SHARDPAGE_BYTES, false,
 			      seg->shard[i].page_ro);
 	}
 	send_proxypages(worker);
@@ -413,7 +412,7 @@ void segments_send_agent(const struct node *node, struct channel *to)
 
 	segments_send(to, SEGMENT_CLOCK, 0, CLOCKPAGE_BYTES, false, seg->clock_ro);
 	for (uint32_t i = 0; i < node->shards; i++) {
-		segments_send(to, SEGMENT_SHARDPAGE, i, seg->page_bytes, true, seg->shard[i].page);
+		segments_send(to, SEGMENT_SHARDPAGE, i, SHARDPAGE_BYTES, true, seg->shard[i].page);
 		segments_send(to, SEGMENT_REPLIES, i, seg->replies_bytes, false,
 			      seg->shard[i].replies_ro);
 	}
@@ -435,7 +434,7 @@ void segments_send_shards(struct slot *proxy)
 
 		segments_send(&proxy->channel, SEGMENT_ARENA, i, seg->arena_bytes, false,
 			      s->arena_ro);
-		segments_send(&proxy->channel, SEGMENT_SHARDPAGE, i, seg->page_bytes, false,
+		segments_send(&proxy->channel, SEGMENT_SHARDPAGE, i, SHARDPAGE_BYTES, false,
 			      s->page_ro);
 		segments_send(&proxy->channel, SEGMENT_REPLIES, i, seg->replies_bytes, false,
 			      s->replies_ro);
@@ -479,7 +478,7 @@ void segments_send_gossip(struct slot *gossip)
 	send_common(gossip);
 	segments_send(to, SEGMENT_GOSSIPPAGE, 0, GOSSIPPAGE_BYTES, true, seg->gossip);
 	for (uint32_t i = 0; i < sup->node.shards; i++)
-		segments_send(to, SEGMENT_SHARDPAGE, i, seg->page_bytes, false,
+		segments_send(to, SEGMENT_SHARDPAGE, i, SHARDPAGE_BYTES, false,
 			      seg->shard[i].page_ro);
 	send_proxypages(gossip);
 	send_bell(gossip, ROLE_GOSSIP, 0, seg->gossip_bell);
@@ -503,7 +502,7 @@ void segments_send_search(struct slot *search)
 	for (uint32_t i = 0; i < search->sup->node.shards; i++) {
 		segments_send(to, SEGMENT_ARENA, i, seg->arena_bytes, false,
 			      seg->shard[i].arena_ro);
-		segments_send(to, SEGMENT_SHARDPAGE, i, seg->page_bytes, false,
+		segments_send(to, SEGMENT_SHARDPAGE, i, SHARDPAGE_BYTES, false,
 			      seg->shard[i].page_ro);
 	}
 }

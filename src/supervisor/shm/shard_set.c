@@ -49,7 +49,7 @@ static int create_shard(const struct segments *seg, struct shard_set *set, uint3
 		int *fd, *fd_ro;
 	} pairs[KINDS] = {
 		[ARENA] = { seg->arena_bytes, &s->arena, &s->arena_ro },
-		[PAGE] = { seg->page_bytes, &s->page, &s->page_ro },
+		[PAGE] = { SHARDPAGE_BYTES, &s->page, &s->page_ro },
 		[REPLIES] = { seg->replies_bytes, &s->replies, &s->replies_ro },
 		[CRASHPAGE] = { CRASHPAGE_BYTES, &spare->crashpage_fd, &crashpage_ro },
 	};
@@ -178,6 +178,6 @@ void shard_set_send(const struct node *node, const struct shard_set *set, struct
 		const struct shard_segments *s = &set->shard[i].segments;
 
 		segments_send(to, SEGMENT_ARENA, i, seg->arena_bytes, true, s->arena);
-		segments_send(to, SEGMENT_SHARDPAGE, i, seg->page_bytes, true, s->page);
+		segments_send(to, SEGMENT_SHARDPAGE, i, SHARDPAGE_BYTES, true, s->page);
 	}
 }
