@@ -1,4 +1,6 @@
-/* The steps are driven from here, because this program outlives the restart of its own node. Every
+/* `bulkheadctl cluster config` and `cluster restart`, which act on every member in turn.
+ *
+ * The steps are driven from here, because this program outlives the restart of its own node. Every
  * request (ADMIN_MEMBER) can be repeated without harm, so a lost one is simply sent again. */
 #include "commands.h"
 
@@ -150,24 +152,25 @@ static int change_all(struct operation *op, const char *verb, const char *argume
 	return 0;
 }
 
-static int run_config(struct operation *op, int argc, char **argv)
+static int run_config(const struct control_place *place, int argc, char **argv)
 {
+	struct operation *op = &(struct operation){ .place = place };
 	char hex[ADMIN_REQUEST_MAX - 32] = ADMIN_SECRET_MARK;
 	size_t len = strlen(hex);
 
-	if (argc == 1 && strcmp(argv[0], "rewrite") == 0) {
+	setlinebuf(stdout);
+	if (argc == 2 && strcmp(argv[1], "rewrite") == 0) {
 		list_members(op);
 		return change_all(op, "rewrite", "-", "saved");
 	}
-	if (argc < 3 || argc % 2 == 0 || strcmp(argv[0], "set") != 0)
+	if (argc < 4 || argc % 2 != 0 || strcmp(argv[1], "set") != 0)
 		die_usage("usage: cluster config set NAME VALUE [NAME VALUE]... | "
-			  "cluster config rewrite",
-			  "");
-	for (int i = 1; i < argc; i++) {
+			  "cluster config rewrite");
+	for (int i = 2; i < argc; i++) {
 		const size_t bytes = strlen(argv[i]) + 1;
 
 		if (len + 2 * bytes >= sizeof(hex))
-			die_usage("the command is too long", "");
+			die_usage("the command is too long");
 		num_format_hex(hex + len, (const uint8_t *)argv[i], bytes);
 		len += 2 * bytes;
 		memset(argv[i], '*', bytes - 1); /* ps would show a password */
@@ -264,19 +267,21 @@ static bool restart_member(struct operation *op, struct target *m, uint64_t time
 	return true;
 }
 
-static int run_restart(struct operation *op, int argc, char **argv)
+static int run_restart(const struct control_place *place, int argc, char **argv)
 {
 	enum { FIRST_WAIT_S = 10 };
+	struct operation *op = &(struct operation){ .place = place };
 	uint64_t timeout_s = TIMEOUT_DEFAULT_S, token;
 
-	if (argc != 0 && (argc != 2 || strcmp(argv[0], "--timeout") != 0 ||
-			  !num_parse_u64(argv[1], strlen(argv[1]), &timeout_s) || timeout_s == 0 ||
+	setlinebuf(stdout);
+	if (argc != 1 && (argc != 3 || strcmp(argv[1], "--timeout") != 0 ||
+			  !num_parse_u64(argv[2], strlen(argv[2]), &timeout_s) || timeout_s == 0 ||
 			  timeout_s > INT32_MAX))
-		die_usage("usage: cluster restart [--timeout SECONDS]", "");
+		die_usage("usage: cluster restart [--timeout SECONDS]");
 	rand_bytes(&token, sizeof(token));
 	snprintf(op->token, sizeof(op->token), "%016" PRIx64, token);
 	list_members(op);
-	const uint64_t first_wait_ms = 1000 * (argc > 0 ? timeout_s : FIRST_WAIT_S);
+	const uint64_t first_wait_ms = 1000 * (argc > 1 ? timeout_s : FIRST_WAIT_S);
 	bool is_good = check_all(op, "check-restart", "-", first_wait_ms) &&
 		       await_health(op, op->member, "", first_wait_ms);
 	const uint64_t until_ms = clock_mono_ms() + PATIENCE_MS;
@@ -297,16 +302,5 @@ static int run_restart(struct operation *op, int argc, char **argv)
 	return code;
 }
 
-bool cluster_has_command(int argc, char **argv)
-{
-	return argc > 1 && strcmp(argv[0], "cluster") == 0 &&
-	       (strcmp(argv[1], "config") == 0 || strcmp(argv[1], "restart") == 0);
-}
-
-int cluster_run(const struct control_place *place, int argc, char **argv)
-{
-	struct operation op = { .place = place };
-
-	setlinebuf(stdout);
-	return (strcmp(argv[1], "config") == 0 ? run_config : run_restart)(&op, argc - 2, argv + 2);
-}
+const struct ctl_command cluster_config_command = { "config", NULL, run_config };
+const struct ctl_command cluster_restart_command = { "restart", NULL, run_restart };

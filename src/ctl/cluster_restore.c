@@ -33,11 +33,6 @@ static const char usage[] =
 
 enum { ARGUMENTS_MAX = 32, NO_SERVER = -1 };
 
-static bool is_option(const char *word, const char *name)
-{
-	return strcspn(word, "=") == strlen(name) && strncmp(word, name, strlen(name)) == 0;
-}
-
 static bool are_options_good(int argc, char **argv)
 {
 	unsigned sources = 0, times = 0;
@@ -45,8 +40,8 @@ static bool are_options_good(int argc, char **argv)
 	for (int i = 1; i < argc; i++) {
 		if (strcmp(argv[i], "--list") == 0)
 			return false;
-		sources += is_option(argv[i], "--from") || is_option(argv[i], "--empty");
-		times += is_option(argv[i], "--to-time");
+		sources += ctl_is_option(argv[i], "--from") || ctl_is_option(argv[i], "--empty");
+		times += ctl_is_option(argv[i], "--to-time");
 	}
 	return sources == 1 && times == 1 && argc <= ARGUMENTS_MAX;
 }
@@ -126,13 +121,11 @@ static int stage_and_install(const struct control_place *place, int argc, char *
 	return code;
 }
 
-int cluster_restore_run(const struct control_place *place, int argc, char **argv)
+static int cluster_restore_run(const struct control_place *place, int argc, char **argv)
 {
-	const bool wants_help = argc == 2 && strcmp(argv[1], "--help") == 0;
-
-	if (wants_help || !are_options_good(argc, argv)) {
-		fputs(usage, wants_help ? stdout : stderr);
-		return wants_help ? EX_OK : EX_USAGE;
+	if (!are_options_good(argc, argv)) {
+		fputs(usage, stderr);
+		return EX_USAGE;
 	}
 	if (place->socket_path || (!place->is_dir_given && strcmp(place->dir, ".") == 0 &&
 				   access(SERVER_LOCK_NAME, F_OK) != 0)) {
@@ -143,3 +136,5 @@ int cluster_restore_run(const struct control_place *place, int argc, char **argv
 
 	return code == EX_OK || code == NO_SERVER ? stage_and_install(place, argc, argv) : code;
 }
+
+const struct ctl_command cluster_restore_command = { "restore", usage, cluster_restore_run };

@@ -350,14 +350,10 @@ static const char *parse(int argc, char **argv)
 	return is_for_valkey || strcmp(format, "redis") == 0 ? path : NULL;
 }
 
-int export_run(const struct control_place *place, int argc, char **argv)
+static int export_run(const struct control_place *place, int argc, char **argv)
 {
 	const char *path = parse(argc, argv);
 
-	if (argc == 2 && strcmp(argv[1], "--help") == 0) {
-		fputs(usage, stdout);
-		return 0;
-	}
 	if (!path) {
 		fputs(usage, stderr);
 		return EX_USAGE;
@@ -370,3 +366,5 @@ int export_run(const struct control_place *place, int argc, char **argv)
 	signal(SIGTERM, on_interrupt);
 	return write_file(place, path);
 }
+
+const struct ctl_command export_command = { "export", usage, export_run };

@@ -43,7 +43,6 @@ src_ctl_libctl_a_SOURCES = \
 	src/ctl/prefixes.c \
 	src/ctl/program.c \
 	src/ctl/replay.c \
-	src/ctl/restore_keys.c \
 	src/ctl/selection.c \
 	src/ctl/shadow/call.c \
 	src/ctl/shadow/compare.c \
@@ -63,9 +62,7 @@ src_ctl_libctl_a_SOURCES = \
 	src/ctl/trial.c \
 	src/ctl/unsent/file.c \
 	src/ctl/unsent/replay.c \
-	src/ctl/unsent/unsent.c \
-	src/ctl/usage.c \
-	src/ctl/verify.c
+	src/ctl/unsent/unsent.c
 src_ctl_libctl_a_CPPFLAGS = $(CTL_CPPFLAGS) -DPKGLIBEXECDIR='"$(pkglibexecdir)"'
 
 bin_PROGRAMS += src/bulkheadctl

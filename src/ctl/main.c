@@ -121,9 +121,9 @@ static size_t build_request(char request[ADMIN_REQUEST_MAX], int argc, char **ar
 
 		if (len == 0 ||
 		    (is_rule ? strchr(argv[i], ADMIN_RULE_BLANK) : strpbrk(argv[i], BLANKS)))
-			die_usage("invalid argument: ", argv[i]);
+			die_usage("invalid argument: %s", argv[i]);
 		if (n + len + 1 > ADMIN_REQUEST_MAX)
-			die_usage("the command is too long", "");
+			die_usage("the command is too long");
 		if (n > 0)
 			request[n++] = ' ';
 		for (const char *at = argv[i]; *at; at++)
@@ -149,7 +149,7 @@ static int run_version(const struct control_place *place, int argc, char **argv)
 	if (argc == 1)
 		return print_version();
 	if (argc != 2 || strcmp(argv[1], "--abi") != 0)
-		die_usage("usage: version [--abi]", "");
+		die_usage("usage: version [--abi]");
 	printf("%u\n", BH_ABI);
 	fd = control_connect(place);
 	if (fd < 0)
@@ -173,7 +173,7 @@ static int run_restore(const struct control_place *place, int argc, char **argv)
 			   (char *)place->dir };
 
 	if (argc + 4 > (int)(sizeof(args) / sizeof(args[0])))
-		die_usage("too many options", "");
+		die_usage("too many options");
 	/* A --dir after the command comes later, and so replaces one before the command.
 	 * The copy includes the NULL that ends argv. */
 	memcpy(args + (place->is_dir_given ? 4 : 2), argv + 1, (size_t)argc * sizeof(*argv));
@@ -186,7 +186,7 @@ static int run_checkpoint(const struct control_place *place, int argc, char **ar
 {
 	(void)argv;
 	if (argc > 1)
-		die_usage("usage: checkpoint", "");
+		die_usage("usage: checkpoint");
 	return checkpoint_run(place);
 }
 
@@ -207,68 +207,64 @@ static int run_on_server(const struct control_place *place, int argc, char **arg
 	return code;
 }
 
+static const struct ctl_command checkpoint_command = { "checkpoint", NULL, run_checkpoint };
+static const struct ctl_command restore_command = { "restore", NULL, run_restore };
+static const struct ctl_command version_command = { "version", NULL, run_version };
+
 /* The commands that run in this program; the server gets every other one. */
-static const struct local_command {
-	const char *name;
-	int (*run)(const struct control_place *place, int argc, char **argv); /* argv[0]: name */
-	bool has_help; /* it prints its own text for --help */
-} local_commands[] = {
-	{ .name = "checkpoint", .run = run_checkpoint },
-	{ .name = "export", .run = export_run, .has_help = true },
-	{ .name = "import", .run = import_run, .has_help = true },
-	{ .name = "prefixes", .run = prefixes_run, .has_help = true },
-	{ .name = "restore", .run = run_restore, .has_help = true },
-	{ .name = "restore-keys", .run = restore_keys_run, .has_help = true },
-	{ .name = "shadow", .run = shadow_run, .has_help = true },
-	{ .name = "top", .run = top_run, .has_help = true },
-	{ .name = "unsent", .run = unsent_run, .has_help = true },
-	{ .name = "verify-backup", .run = verify_run, .has_help = true },
-	{ .name = "version", .run = run_version },
+static const struct ctl_command *const commands[] = {
+	&checkpoint_command, &export_command,        &import_command,  &prefixes_command,
+	&restore_command,    &restore_keys_command,  &shadow_command,  &top_command,
+	&unsent_command,     &verify_backup_command, &version_command, NULL,
+};
+static const struct ctl_command *const cluster_commands[] = {
+	&cluster_config_command,
+	&cluster_restart_command,
+	&cluster_restore_command,
+	NULL,
 };
 
-static const struct local_command cluster_restore = { "restore", cluster_restore_run, true };
-
-static const struct local_command *find_local_command(const char *name)
+/* Returns NULL for a command of the server. Otherwise o->argv then begins with its name. */
+static const struct ctl_command *find_command(struct ctl_options *o)
 {
-	for (size_t i = 0; i < sizeof(local_commands) / sizeof(local_commands[0]); i++) {
-		if (strcmp(name, local_commands[i].name) == 0)
-			return &local_commands[i];
+	const int at = o->argc > 1 && strcmp(o->argv[0], "cluster") == 0;
+
+	for (const struct ctl_command *const *c = at ? cluster_commands : commands;
+	     *c && o->argc > 0; c++) {
+		if (strcmp(o->argv[at], (*c)->name) == 0) {
+			o->argc -= at;
+			o->argv += at;
+			return *c;
+		}
 	}
 	return NULL;
 }
 
-static int print_help(const struct ctl_options *o, const struct local_command *command)
+static int print_help(const struct ctl_options *o, const struct ctl_command *command)
 {
-	if (command && command->has_help)
-		return command->run(&o->place, 2, (char *[]){ o->argv[0], (char *)"--help", NULL });
-	fputs(usage, stdout);
+	if (command == &restore_command) /* its text is in bulkhead-archiver */
+		return run_restore(&o->place, 2, (char *[]){ o->argv[0], (char *)"--help", NULL });
+	fputs(command && command->usage ? command->usage : usage, stdout);
 	return 0;
 }
 
 int main(int argc, char **argv)
 {
-	const struct local_command *command;
 	struct ctl_options o;
 
 	proctitle_restore_name();
 	log_capture_stdio("import"); /* what a supervisor runs this program for */
-	usage_set("bulkheadctl", usage);
-	if (!ctl_options_parse(&o, argc, argv))
-		die_usage(o.error, "");
-	command = o.argc > 0 ? find_local_command(o.argv[0]) : NULL;
-	if (o.argc > 1 && strcmp(o.argv[0], "cluster") == 0 &&
-	    strcmp(o.argv[1], cluster_restore.name) == 0) {
-		command = &cluster_restore;
-		o.argc--;
-		o.argv++;
-	}
+	usage_set(NULL, usage);
+	ctl_options_parse(&o, argc, argv);
+	const struct ctl_command *command = find_command(&o);
+
 	if (o.wants_help)
 		return print_help(&o, command);
 	if (o.wants_version)
 		return print_version();
 	if (o.argc == 0)
-		die_usage("no command", "");
-	if (cluster_has_command(o.argc, o.argv))
-		return cluster_run(&o.place, o.argc, o.argv);
+		die_usage("no command");
+	if (command && command->usage)
+		usage_set(command->name, command->usage);
 	return (command ? command->run : run_on_server)(&o.place, o.argc, o.argv);
 }

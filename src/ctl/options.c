@@ -1,49 +1,46 @@
 #include "options.h"
 
+#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sysexits.h>
 
 #include "bulkhead/ipc/service.h"
 
-static void set_socket(struct ctl_options *o, const char *value)
+static const char *usage_command, *usage_text;
+
+void usage_set(const char *command, const char *text)
 {
-	o->place.socket_path = value;
+	usage_command = command;
+	usage_text = text;
 }
 
-static void set_dir(struct ctl_options *o, const char *value)
+_Noreturn void die_usage(const char *format, ...)
 {
-	o->place.dir = value;
-	o->place.is_dir_given = true;
-	o->place.socket_path = NULL;
+	va_list args;
+
+	fprintf(stderr, "bulkheadctl%s%s: ", usage_command ? " " : "",
+		usage_command ? usage_command : "");
+	va_start(args, format);
+	vfprintf(stderr, format, args);
+	va_end(args);
+	fprintf(stderr, "\n%s", usage_text);
+	exit(EX_USAGE);
 }
 
-static void set_user(struct ctl_options *o, const char *value)
+void parse_or_die(int argc, char **argv, const struct cmdline_option *options, const char **operand)
 {
-	o->place.user = value;
+	const char *error = cmdline_parse(argc, argv, options, operand);
+
+	if (error)
+		die_usage("%s", error);
 }
 
-static const struct value_option {
-	const char *name;
-	void (*set)(struct ctl_options *o, const char *value);
-} value_options[] = {
-	{ "--socket", set_socket },
-	{ "--dir", set_dir },
-	{ "--user", set_user },
-};
-
-static const struct value_option *find_value_option(const char *arg)
+bool ctl_is_option(const char *word, const char *name)
 {
-	size_t len = strcspn(arg, "=");
-
-	for (size_t i = 0; i < sizeof(value_options) / sizeof(value_options[0]); i++) {
-		const char *name = value_options[i].name;
-
-		if (strlen(name) == len && memcmp(arg, name, len) == 0)
-			return &value_options[i];
-	}
-	return NULL;
+	return strcspn(word, "=") == strlen(name) && strncmp(word, name, strlen(name)) == 0;
 }
 
 static bool exists(const char *path)
@@ -78,36 +75,40 @@ static bool is_restore(const struct ctl_options *o)
 	       (strcmp(o->argv[0], "restore") == 0 || strcmp(o->argv[0], "verify-backup") == 0);
 }
 
-static bool refuse(struct ctl_options *o, const char *why, const char *arg)
+/* Returns the value of the option at argv[*i]. Advances *i if that is the next word. */
+static const char *take_value(char **argv, int *i)
 {
-	/* No more than the name: the rest may be a password. */
-	snprintf(o->error, sizeof(o->error), "%s %.*s", why, (int)strcspn(arg, "="), arg);
-	return false;
+	const char *option = argv[*i], *equals = strchr(option, '=');
+	const char *value = equals ? equals + 1 : argv[++*i];
+
+	if (!value || !value[0])
+		die_usage("no value for %.*s", (int)strcspn(option, "="), option);
+	return value;
 }
 
-bool ctl_options_parse(struct ctl_options *o, int argc, char **argv)
+void ctl_options_parse(struct ctl_options *o, int argc, char **argv)
 {
 	*o = (struct ctl_options){ .place.socket_path = getenv(SOCKET_ENVIRONMENT),
 				   .place.user = getenv(USER_ENVIRONMENT),
 				   .argv = argv + 1 };
 	for (int i = 1; i < argc; i++) {
-		const struct value_option *option = find_value_option(argv[i]);
-		const char *equals = strchr(argv[i], '=');
-
 		if (is_restore(o)) {
 			o->argv[o->argc++] = argv[i];
-		} else if (option) {
-			const char *value = equals ? equals + 1 : argv[++i];
-
-			if (!value || !value[0])
-				return refuse(o, "no value for", option->name);
-			option->set(o, value);
+		} else if (ctl_is_option(argv[i], "--socket")) {
+			o->place.socket_path = take_value(argv, &i);
+		} else if (ctl_is_option(argv[i], "--dir")) {
+			o->place.dir = take_value(argv, &i);
+			o->place.is_dir_given = true;
+			o->place.socket_path = NULL;
+		} else if (ctl_is_option(argv[i], "--user")) {
+			o->place.user = take_value(argv, &i);
 		} else if (strcmp(argv[i], "--help") == 0 || strcmp(argv[i], "-h") == 0) {
 			o->wants_help = true;
 		} else if (strcmp(argv[i], "--version") == 0) {
 			o->wants_version = true;
 		} else if (o->argc == 0 && argv[i][0] == '-') {
-			return refuse(o, "unknown option", argv[i]);
+			/* No more than the name: the rest may be a password. */
+			die_usage("unknown option %.*s", (int)strcspn(argv[i], "="), argv[i]);
 		} else if (o->argc == 0 && strcmp(argv[i], "help") == 0) {
 			o->wants_help = true;
 		} else {
@@ -117,5 +118,4 @@ bool ctl_options_parse(struct ctl_options *o, int argc, char **argv)
 	o->argv[o->argc] = NULL;
 	if (!o->place.dir)
 		o->place.dir = default_dir();
-	return true;
 }

@@ -12,7 +12,6 @@
 #include <unistd.h>
 
 #include "bulkhead/base/clock.h"
-#include "bulkhead/base/cmdline.h"
 #include "bulkhead/base/json.h"
 #include "bulkhead/metrics/snapshot.h"
 #include "login.h"
@@ -354,7 +353,7 @@ static void print_json(const struct report *r)
 	buf_free(&out);
 }
 
-int prefixes_run(const struct control_place *place, int argc, char **argv)
+static int prefixes_run(const struct control_place *place, int argc, char **argv)
 {
 	static struct report r;
 	static struct losses losses;
@@ -369,14 +368,8 @@ int prefixes_run(const struct control_place *place, int argc, char **argv)
 	char address[LOGIN_ADDRESS_MAX], error[256];
 	int code = 0;
 
-	if (argc == 2 && strcmp(argv[1], "--help") == 0)
-		return fputs(usage, stdout) < 0;
-	usage_set(WHO, usage);
 	r.pattern = "*";
-	const char *mistake = cmdline_parse(argc, argv, options, NULL);
-
-	if (mistake)
-		die_usage(mistake, "");
+	parse_or_die(argc, argv, options, NULL);
 	login_find_address(place, WHO, address);
 	r.client = login(address, place->user, &losses, &code, error, sizeof(error));
 	if (!r.client) {
@@ -391,3 +384,5 @@ int prefixes_run(const struct control_place *place, int argc, char **argv)
 	warn_of_estimates(&r);
 	return 0;
 }
+
+const struct ctl_command prefixes_command = { "prefixes", usage, prefixes_run };

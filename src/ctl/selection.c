@@ -17,14 +17,14 @@ static size_t count;
 static void add(const char *text, bool is_pattern)
 {
 	if (count == SELECTORS_MAX)
-		die_usage("--match and --exact may be given at most 1000 times", "");
+		die_usage("--match and --exact may be given at most 1000 times");
 	selectors[count++] = (struct selector){ text, strlen(text), is_pattern };
 }
 
 void selection_add_pattern(const char *pattern)
 {
 	if (pattern[0] == '\0')
-		die_usage("no value for --match", "");
+		die_usage("no value for --match");
 	add(pattern, true);
 }
 

@@ -197,14 +197,12 @@ static void run_live(const struct control_place *place, const struct options *o,
 	buf_free(&frame);
 }
 
-int top_run(const struct control_place *place, int argc, char **argv)
+static int top_run(const struct control_place *place, int argc, char **argv)
 {
 	struct snapshot previous = { 0 };
 	struct options o;
 	int code;
 
-	if (argc == 2 && strcmp(argv[1], "--help") == 0)
-		return fputs(usage, stdout) < 0;
 	if (!parse_options(argc, argv, &o)) {
 		fputs(usage, stderr);
 		return EX_USAGE;
@@ -217,3 +215,5 @@ int top_run(const struct control_place *place, int argc, char **argv)
 	snapshot_fini(&previous);
 	return code;
 }
+
+const struct ctl_command top_command = { "top", usage, top_run };

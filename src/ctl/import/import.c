@@ -11,7 +11,6 @@
 #include <unistd.h>
 
 #include "bulkhead/base/clock.h"
-#include "bulkhead/base/cmdline.h"
 #include "import/import-local.h"
 #include "selection.h"
 
@@ -198,10 +197,9 @@ struct arguments {
 static void parse(struct import *im, struct arguments *a, int argc, char **argv)
 {
 	uint64_t db = UINT64_MAX;
-	bool wants_help = false, is_replica = false;
+	bool is_replica = false;
 	const char *from = NULL;
 	const struct cmdline_option options[] = {
-		{ "help", .flag = &wants_help },
 		{ "from", .text = &from },
 		{ "until-synced", .flag = &im->until_synced },
 		{ "replace", .flag = &im->replaces },
@@ -223,37 +221,32 @@ static void parse(struct import *im, struct arguments *a, int argc, char **argv)
 		{ "await-wal", .flag = &im->awaits_wal },
 		{ 0 },
 	};
-	const char *error = cmdline_parse(argc, argv, options, &a->path);
+
+	parse_or_die(argc, argv, options, &a->path);
 	bool has_tls_options = im->tls.is_insecure;
 
-	if (error)
-		die_usage(error, "");
-	if (wants_help) {
-		fputs(usage, stdout);
-		exit(0);
-	}
 	/* Every text but --from is for TLS. An empty one, as an unset shell variable gives, must
 	 * not select the default CAs or name. */
 	for (const struct cmdline_option *o = options; o->name; o++) {
 		if (o->text && *o->text && **o->text == '\0')
-			die_usage("no value for --", o->name);
+			die_usage("no value for --%s", o->name);
 		has_tls_options |= o->text && *o->text && o->text != &from;
 	}
 	im->only_db = db == UINT64_MAX ? IMPORT_DB_ALL : (int64_t)db;
 	a->from = is_replica ? import_replica_begin(im) : (char *)from;
 	if (!a->from == !a->path)
-		die_usage("either a file or --from is needed", "");
+		die_usage("either a file or --from is needed");
 	if (has_tls_options && !(a->from && import_tls_is_url(a->from)))
-		die_usage("TLS options require --from rediss://", "");
+		die_usage("TLS options require --from rediss://");
 	if (im->accepts_loss && !im->flushes)
-		die_usage("--accept-data-loss requires --flush", "");
+		die_usage("--accept-data-loss requires --flush");
 	if (im->until_synced && !a->from)
-		die_usage("--until-synced requires --from", "");
+		die_usage("--until-synced requires --from");
 	im->selects = selection_is_given();
 	if (im->selects && (a->from || im->flushes))
-		die_usage("--match and --exact work with neither --from nor --flush", "");
+		die_usage("--match and --exact work with neither --from nor --flush");
 	if (im->is_dry_run && !im->selects)
-		die_usage("--dry-run requires --match or --exact", "");
+		die_usage("--dry-run requires --match or --exact");
 }
 
 static int run_and_report(struct import *im, const char *who, const struct arguments *a)
@@ -286,13 +279,12 @@ static int run_and_report(struct import *im, const char *who, const struct argum
 	return im->code;
 }
 
-int import_run(const struct control_place *place, int argc, char **argv)
+static int import_run(const struct control_place *place, int argc, char **argv)
 {
 	static struct import im;
 	struct arguments a = { 0 };
 
 	init(&im, place);
-	usage_set("bulkheadctl import", usage);
 	parse(&im, &a, argc, argv);
 	if (!im.is_startup && !im.is_replica && !im.is_dry_run)
 		control_audit(place, im.flushes    ? "import --flush"
@@ -314,3 +306,5 @@ int import_selected(const struct control_place *place, const struct import_choic
 		control_audit(place, im.replaces ? "restore-keys --replace" : "restore-keys");
 	return run_and_report(&im, "bulkheadctl restore-keys", &(struct arguments){ .path = "-" });
 }
+
+const struct ctl_command import_command = { "import", usage, import_run };

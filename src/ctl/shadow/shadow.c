@@ -1,5 +1,6 @@
 /*
- * One thread, in which nothing blocks:
+ * `bulkheadctl shadow`: relays clients to one server, mirrors their commands to another, and
+ * compares the replies (ADR 47). One thread, in which nothing blocks:
  *
  *   relay.c    client <-> primary, as bytes
  *   tap.c      requests and replies of a connection, paired into calls
@@ -16,7 +17,6 @@
 #include <sysexits.h>
 #include <unistd.h>
 
-#include "bulkhead/base/cmdline.h"
 #include "bulkhead/base/net.h"
 #include "bulkhead/base/num.h"
 #include "client.h"
@@ -53,7 +53,7 @@ static struct {
 static void ignore(const char *command)
 {
 	if (!report_ignore(command))
-		die_usage("too many unknown commands for --ignore", "");
+		die_usage("too many unknown commands for --ignore");
 }
 
 static void resolve(struct address *address, const char *text)
@@ -61,32 +61,28 @@ static void resolve(struct address *address, const char *text)
 	char error[ADDRESS_ERROR_MAX];
 
 	if (!text)
-		die_usage("--listen, --primary and --secondary are required", "");
+		die_usage("--listen, --primary and --secondary are required");
 	if (!address_resolve(address, text, error))
-		die_usage(error, "");
+		die_usage("%s", error);
 }
 
 static void parse(int argc, char **argv)
 {
 	const char *listen_at = NULL, *primary = NULL, *secondary = NULL, *buffer = NULL;
-	bool wants_help = false;
 	const struct cmdline_option options[] = {
-		{ "listen", .text = &listen_at },    { "primary", .text = &primary },
-		{ "secondary", .text = &secondary }, { "ignore", .take = ignore },
-		{ "buffer", .text = &buffer },       { "json", .flag = &shadow.is_json },
-		{ "help", .flag = &wants_help },     { 0 },
+		{ "listen", .text = &listen_at },
+		{ "primary", .text = &primary },
+		{ "secondary", .text = &secondary },
+		{ "ignore", .take = ignore },
+		{ "buffer", .text = &buffer },
+		{ "json", .flag = &shadow.is_json },
+		{ 0 },
 	};
-	const char *error = cmdline_parse(argc, argv, options, NULL);
 
-	if (error)
-		die_usage(error, "");
-	if (wants_help) {
-		fputs(usage, stdout);
-		exit(0);
-	}
+	parse_or_die(argc, argv, options, NULL);
 	if (buffer &&
 	    (!num_parse_memory(buffer, &shadow.buffer_bytes) || shadow.buffer_bytes < BUFFER_MIN))
-		die_usage("--buffer takes a size of at least 64kb, not ", buffer);
+		die_usage("--buffer takes a size of at least 64kb, not %s", buffer);
 	resolve(&shadow.listen_at, listen_at);
 	resolve(&shadow.primary, primary);
 	resolve(&shadow.secondary, secondary);
@@ -145,8 +141,7 @@ static void check_servers(void)
 		require_protection(fd, &shadow.secondary);
 	if (is_same(&shadow.primary, &shadow.secondary) ||
 	    is_same(&shadow.listen_at, &shadow.secondary))
-		die_usage("the secondary must be another server: every write would be repeated",
-			  "");
+		die_usage("the secondary must be another server: every write would be repeated");
 }
 
 static size_t raise_open_files(void)
@@ -172,14 +167,13 @@ static void on_signal(struct ev_loop *loop, ev_signal *w, int events)
 	}
 }
 
-int shadow_run(const struct control_place *place, int argc, char **argv)
+static int shadow_run(const struct control_place *place, int argc, char **argv)
 {
 	static const int signals[] = { SIGINT, SIGTERM, SIGUSR1 };
 	static ev_signal watchers[sizeof(signals) / sizeof(signals[0])];
 	int err;
 
 	(void)place;
-	usage_set("bulkheadctl shadow", usage);
 	parse(argc, argv);
 	check_servers();
 	/* The application depends on this process, so a closed terminal must not end it. */
@@ -204,3 +198,5 @@ int shadow_run(const struct control_place *place, int argc, char **argv)
 	mirror_abandon();
 	return report_print(shadow.is_json) > 0;
 }
+
+const struct ctl_command shadow_command = { "shadow", usage, shadow_run };

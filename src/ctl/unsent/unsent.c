@@ -13,7 +13,6 @@
 #include <sys/file.h>
 #include <sysexits.h>
 
-#include "bulkhead/base/cmdline.h"
 #include "bulkhead/ipc/admin.h"
 #include "bulkhead/ipc/unsent.h"
 #include "commands.h"
@@ -370,37 +369,30 @@ static subcommand_fn *parse(struct job *j, int argc, char **argv)
 	};
 
 	if (argc < 2)
-		die_usage("no subcommand", "");
+		die_usage("no subcommand");
 	subcommand_fn *fn = strcmp(argv[1], "list") == 0      ? list_all
 			    : strcmp(argv[1], "replay") == 0  ? replay_all
 			    : strcmp(argv[1], "discard") == 0 ? discard_all
 							      : NULL;
-	const char *error = cmdline_parse(argc - 1, argv + 1, options, &j->name);
 
 	if (fn == NULL)
-		die_usage("unknown subcommand: ", argv[1]);
-	if (error != NULL)
-		die_usage(error, "");
+		die_usage("unknown subcommand: %s", argv[1]);
+	parse_or_die(argc - 1, argv + 1, options, &j->name);
 	if (j->overwrites && fn != replay_all)
-		die_usage("--overwrite is only for replay", "");
+		die_usage("--overwrite is only for replay");
 	if (j->is_for_all ? j->name != NULL : j->name == NULL && fn == discard_all)
-		die_usage("give either a name or --all", "");
+		die_usage("give either a name or --all");
 	if (fn == discard_all && j->name != NULL && strchr(j->name, '/') != NULL)
-		die_usage("not a name that list shows: ", j->name);
+		die_usage("not a name that list shows: %s", j->name);
 	return fn;
 }
 
-int unsent_run(const struct control_place *place, int argc, char **argv)
+static int unsent_run(const struct control_place *place, int argc, char **argv)
 {
 	static char path[PATH_MAX];
 	static struct job j;
 
-	for (int i = 1; i < argc; i++) {
-		if (strcmp(argv[i], "--help") == 0)
-			return fputs(usage, stdout) == EOF;
-	}
 	j = (struct job){ .place = place };
-	usage_set(WHO, usage);
 	subcommand_fn *fn = parse(&j, argc, argv);
 
 	snprintf(path, sizeof(path), "%s", j.name != NULL ? j.name : "");
@@ -418,3 +410,5 @@ int unsent_run(const struct control_place *place, int argc, char **argv)
 	fn(&j);
 	return j.code;
 }
+
+const struct ctl_command unsent_command = { "unsent", usage, unsent_run };
