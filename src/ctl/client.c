@@ -317,11 +317,6 @@ static void send_replay(struct client *c)
 	}
 }
 
-void client_follow(struct client *c, const struct client_follower *follower)
-{
-	c->follower = *follower;
-}
-
 static void send_bytes(struct client *c, const char *p, size_t n)
 {
 	c->taken_bytes += n;
@@ -372,6 +367,13 @@ static void await_at_most(struct client *c, uint64_t pending)
 		await(c, POLLIN);
 		send_replay(c);
 	}
+}
+
+struct buf *client_begin(struct client *c, const char *name, uint64_t argument_count)
+{
+	resp_write_array_head(&c->out, 1 + argument_count);
+	resp_write_bulk_str(&c->out, name);
+	return &c->out;
 }
 
 void client_put(struct client *c, const void *bytes, size_t n)
@@ -473,20 +475,36 @@ const struct buf *client_call(struct client *c, const char *words)
 	return client_call_args(c, argc, argv);
 }
 
+const char *client_error(const struct client *c)
+{
+	static struct buf text;
+
+	if (c->failure[0])
+		return c->failure;
+	if (!client_has_error(c, ""))
+		return NULL;
+	buf_clear(&text);
+	buf_printf(&text, "%.*s%c", (int)c->answer.len - 3, c->answer.data + 1, '\0');
+	return text.data;
+}
+
+bool client_has_error(const struct client *c, const char *start)
+{
+	return !c->failure[0] && begins_with(c->answer.data, c->answer.len, "-") &&
+	       begins_with(c->answer.data + 1, c->answer.len - 1, start);
+}
+
 const char *client_setting(struct client *c, const char *name, char *value, size_t size)
 {
+	static const char pair[] = "*2\r\n"; /* the name and the value */
 	const char *const argv[] = { "CONFIG", "GET", name };
 	const struct buf *answer = client_call_args(c, 3, argv);
 	struct resp_head head;
-	size_t at, used;
+	size_t at = strlen(pair), used;
 
 	value[0] = '\0';
-	/* "*2", the name, the value */
-	if (!answer || resp_read_head(answer->data, answer->len, &head) != RESP_READ_DONE ||
-	    head.type != '*' || head.value != 2)
-		return value;
-	at = head.bytes;
-	if (resp_skip(answer->data + at, answer->len - at, &used) != RESP_READ_DONE)
+	if (!answer || !begins_with(answer->data, answer->len, pair) ||
+	    resp_skip(answer->data + at, answer->len - at, &used) != RESP_READ_DONE)
 		return value;
 	at += used;
 	if (resp_read_head(answer->data + at, answer->len - at, &head) == RESP_READ_DONE)
@@ -548,24 +566,13 @@ int client_connect(const char *address, char *error, size_t error_size)
 	return net_connect(name, port, CONNECT_MS, error, error_size);
 }
 
-struct client *client_open(const char *address, struct losses *losses, char *error,
-			   size_t error_size)
-{
-	int fd = client_connect(address, error, error_size);
-
-	return fd < 0 ? NULL : client_adopt(fd, losses);
-}
-
-struct client *client_adopt(int fd, struct losses *losses)
+struct client *client_adopt(int fd, struct tls_session *tls)
 {
 	struct client *c = mem_calloc(1, sizeof(*c));
 
 	c->fd = fd;
-	c->losses = losses;
+	c->tls = tls;
 	c->timeout_ms = -1;
-	buf_init(&c->out);
-	buf_init(&c->in);
-	buf_init(&c->answer);
 	resp_skipper_init(&c->skipper);
 	return c;
 }

@@ -64,21 +64,21 @@ struct client_router {
 struct client {
 	int fd;
 	struct tls_session *tls; /* NULL: plain; destroyed with the client */
-	struct losses *losses;
+	struct losses *losses;   /* only a client that imports needs it */
 	struct buf out; /* requests that wait to be sent; append to it, then client_sent() */
 	struct buf in, answer;
 	struct resp_skipper skipper;
 	uint64_t sent, answered; /* requests */
 	uint64_t applied;        /* position of the last one that was answered */
 	uint64_t refused_keys;
-	uint64_t kept_keys;     /* of those, because they exist; only with `keeps_keys` */
-	bool keeps_keys;        /* a key that exists is no loss */
-	uint64_t taken_bytes;   /* from `out`, or past it */
-	uint64_t request_bytes; /* of all complete requests */
-	int timeout_ms;         /* for any progress; -1: none */
-	char failure[256];      /* "": none */
-	bool needs_all_slots;   /* MOVED is a failure, not one loss */
-	struct client_follower follower;
+	uint64_t kept_keys;              /* of those, because they exist; only with `keeps_keys` */
+	bool keeps_keys;                 /* a key that exists is no loss */
+	uint64_t taken_bytes;            /* from `out`, or past it */
+	uint64_t request_bytes;          /* of all complete requests */
+	int timeout_ms;                  /* for any progress; -1: none */
+	char failure[256];               /* "": none */
+	bool needs_all_slots;            /* MOVED is a failure, not one loss */
+	struct client_follower follower; /* set it in database 0, with all requests answered */
 	struct client_router router;
 	struct replay replay;  /* with a follower */
 	bool has_stepped_down; /* the server has; nothing more comes from it */
@@ -90,19 +90,16 @@ struct client {
  * failure it returns -1 and says why in `error`. */
 int client_connect(const char *address, char *error, size_t error_size);
 
-/* The same as a client. Returns NULL and says why in `error` if that fails. */
-struct client *client_open(const char *address, struct losses *losses, char *error,
-			   size_t error_size);
-/* The same for a connected socket, which it takes over. */
-struct client *client_adopt(int fd, struct losses *losses);
+/* Takes over a connected socket, and its TLS session or NULL. */
+struct client *client_adopt(int fd, struct tls_session *tls);
 void client_close(struct client *c);
 
-/* Sets the follower of a client that is in database 0 and has no unanswered request. */
-void client_follow(struct client *c, const struct client_follower *follower);
 /* Both fail the client, unless it has failed already. The second sets `is_lost`. */
 void client_fail(struct client *c, const char *why);
 void client_lose(struct client *c, const char *why);
 
+/* Writes a command's name. Returns where its `argument_count` arguments must follow. */
+struct buf *client_begin(struct client *c, const char *name, uint64_t argument_count);
 /* Bytes of the request that is being written, without a copy if there are many. */
 void client_put(struct client *c, const void *bytes, size_t n);
 
@@ -131,6 +128,12 @@ const struct buf *client_call_args(struct client *c, uint32_t argc, const char *
 
 /* The same for a command of words separated by blanks. */
 const struct buf *client_call(struct client *c, const char *words);
+
+/* Returns the client's failure, or the error in `answer` without its '-' and its line end, or NULL
+ * if there is neither. The text is valid until the next call. */
+const char *client_error(const struct client *c);
+/* Returns true if the client has not failed, and `answer` is an error that begins like this. */
+bool client_has_error(const struct client *c, const char *start);
 
 /* A setting's value, "" if there is none. */
 const char *client_setting(struct client *c, const char *name, char *value, size_t size);

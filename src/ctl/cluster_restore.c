@@ -73,7 +73,7 @@ static int ask_server(const struct control_place *place, const char *request)
 			place->dir, strerror(error));
 		return EX_TEMPFAIL;
 	}
-	const int code = control_converse(fd, request, strlen(request), stdout);
+	const int code = control_converse(fd, request, stdout);
 
 	close(fd);
 	return code;

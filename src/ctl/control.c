@@ -133,10 +133,8 @@ static int read_answer(int fd, FILE *out, FILE *err)
 	int code = -1;
 
 	while (code < 0) {
-		ssize_t n = recv(fd, answer, sizeof(answer), 0);
+		const ssize_t n = TEMP_FAILURE_RETRY(recv(fd, answer, sizeof(answer), 0));
 
-		if (n < 0 && errno == EINTR)
-			continue;
 		if (n <= 0)
 			break;
 		code = take_answer(answer, (size_t)n, out, err);
@@ -144,9 +142,9 @@ static int read_answer(int fd, FILE *out, FILE *err)
 	return code;
 }
 
-static int converse(int fd, const char *request, size_t len, FILE *out)
+static int converse(int fd, const char *request, FILE *out)
 {
-	if (send(fd, request, len, MSG_NOSIGNAL) >= 0)
+	if (send(fd, request, strlen(request), MSG_NOSIGNAL) >= 0)
 		return read_answer(fd, out, stderr);
 	perror("bulkheadctl: send");
 	return EX_UNAVAILABLE;
@@ -203,9 +201,9 @@ void control_audit(const struct control_place *place, const char *words)
 	(void)on_exit(audit_exit, NULL);
 }
 
-int control_converse(int fd, const char *request, size_t len, FILE *out)
+int control_converse(int fd, const char *request, FILE *out)
 {
-	const int code = converse(fd, request, len, out);
+	const int code = converse(fd, request, out);
 
 	if (code >= 0)
 		return code;
@@ -214,15 +212,26 @@ int control_converse(int fd, const char *request, size_t len, FILE *out)
 	return EX_PROTOCOL;
 }
 
-int control_converse_across_restart(const struct control_place *place, const char *request,
-				    size_t len, FILE *out)
+int control_fetch(int fd, const char *request, char **ret_text, size_t *ret_len)
 {
-	int fd = control_connect_or_die(place), code = converse(fd, request, len, out);
+	FILE *out = open_memstream(ret_text, ret_len);
+	const int code = out ? control_converse(fd, request, out) : EX_OSERR;
+
+	if (out)
+		fclose(out);
+	close(fd);
+	return code;
+}
+
+int control_converse_across_restart(const struct control_place *place, const char *request,
+				    FILE *out)
+{
+	int fd = control_connect_or_die(place), code = converse(fd, request, out);
 
 	if (code < 0) {
 		close(fd);
 		fd = control_connect_or_die(place);
-		code = control_converse(fd, request, len, out);
+		code = control_converse(fd, request, out);
 	}
 	close(fd);
 	return code;

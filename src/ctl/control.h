@@ -24,12 +24,16 @@ int control_connect(const struct control_place *place);
 int control_connect_or_die(const struct control_place *place);
 
 /* Sends one request and prints the answer to `out`, errors to stderr; returns the exit code. */
-int control_converse(int fd, const char *request, size_t len, FILE *out);
+int control_converse(int fd, const char *request, FILE *out);
 
-/* The same for a request that can make the server restart itself. If the connection ends early,
- * sends it once more, to the restarted server. */
+/* The same, but closes the connection and gives the answer as a string for free(), even after a
+ * failure. */
+int control_fetch(int fd, const char *request, char **ret_text, size_t *ret_len);
+
+/* control_converse() for a request that can make the server restart itself. If the connection ends
+ * early, sends it once more, to the restarted server. */
 int control_converse_across_restart(const struct control_place *place, const char *request,
-				    size_t len, FILE *out);
+				    FILE *out);
 
 /* Sends a request on a new connection, and returns its exit code. `answer` gets all its text,
  * without the last line end. A server that is absent, silent for the timeout or closes gives

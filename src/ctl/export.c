@@ -25,7 +25,6 @@
 #include "export_indexes.h"
 #include "export_target.h"
 #include "login.h"
-#include "losses.h"
 #include "program.h"
 
 enum { MARK_BYTES = 40, LINE_BYTES = 512, READ_BYTES = 256 << 10, INTERRUPTED = 130 };
@@ -114,10 +113,8 @@ static int copy_file(int from, int out, const char *mark)
 	int err;
 
 	for (;;) {
-		ssize_t n = read(from, bytes + held, READ_BYTES);
+		const ssize_t n = TEMP_FAILURE_RETRY(read(from, bytes + held, READ_BYTES));
 
-		if (n < 0 && errno == EINTR)
-			continue;
 		if (n <= 0)
 			return complain(EX_UNAVAILABLE, "the server aborted the export",
 					"see the server log");
@@ -152,17 +149,11 @@ static int take_file(struct client *c, int out)
 					       "REPLCONF rdb-format valkey" };
 	const size_t option_count = is_for_valkey ? 3 : 2;
 	char line[LINE_BYTES] = "";
-	const struct buf *answer;
 
 	for (size_t i = 0; i < option_count; i++) {
-		answer = client_call(c, options[i]);
-		if (!answer)
-			return complain(EX_UNAVAILABLE, c->failure, "");
-		if (answer->data[0] == '-') {
-			snprintf(line, sizeof(line), "%.*s", (int)answer->len - 3,
-				 answer->data + 1);
-			return complain(EX_UNAVAILABLE, line, "");
-		}
+		(void)client_call(c, options[i]);
+		if (client_error(c))
+			return complain(EX_UNAVAILABLE, client_error(c), "");
 	}
 	if (io_write_all(c->fd, sync, sizeof(sync) - 1) != 0)
 		return complain(EX_UNAVAILABLE, "lost the connection to the server", "");
@@ -179,15 +170,11 @@ static int take_file(struct client *c, int out)
 
 int export_running(const struct control_place *place, int out)
 {
-	static struct losses losses;
-	char address[LOGIN_ADDRESS_MAX], error[256];
 	struct client *c;
-	int code = 0;
+	int code = login_locally(place, WHO, &c);
 
-	login_find_address(place, WHO, address);
-	c = login(address, place->user, &losses, &code, error, sizeof(error));
-	if (!c)
-		return complain(code, error, "");
+	if (code != 0)
+		return code;
 	code = !may_be_partial && is_partial(place, c) ? refuse_partial() : take_file(c, out);
 	client_close(c);
 	return code;
@@ -233,8 +220,7 @@ static int export_stopped(const char *dir, int out)
 		return complain(EX_OSERR, "cannot start bulkhead-export", strerror(errno));
 	if (pid == 0)
 		run_exporter(dir, out);
-	while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
-		;
+	(void)TEMP_FAILURE_RETRY(waitpid(pid, &status, 0));
 	if (WIFEXITED(status))
 		return WEXITSTATUS(status);
 	return complain(EX_SOFTWARE, "bulkhead-export was killed", strsignal(WTERMSIG(status)));

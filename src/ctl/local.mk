@@ -5,7 +5,6 @@ CTL_LIBS = src/ctl/libctl.a src/net/libnet.a src/metrics/libmetrics.a $(TLS_LIBS
 	$(RESP_LIBS) $(IPC_LIBS) $(JANSSON_LIBS) $(ZLIB_LIBS) $(EV_LIBS)
 CTL_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/src/ctl $(JANSSON_CFLAGS) $(ZLIB_CFLAGS)
 src_ctl_libctl_a_SOURCES = \
-	src/ctl/checkpoint.c \
 	src/ctl/client.c \
 	src/ctl/cluster.c \
 	src/ctl/cluster_restore.c \

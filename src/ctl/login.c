@@ -15,19 +15,14 @@
 /* Returns the answer to `status --json`, which servers of every version give. Exits on failure. */
 static json_t *fetch_status(const struct control_place *place, const char *who)
 {
-	static const char request[] = "status --json";
-	int fd = control_connect_or_die(place);
 	char *text = NULL;
 	size_t len = 0;
-	FILE *out = open_memstream(&text, &len);
 	json_error_t error;
-	json_t *status;
 
-	if (!out || control_converse(fd, request, sizeof(request) - 1, out) != 0)
+	if (control_fetch(control_connect_or_die(place), "status --json", &text, &len) != 0)
 		exit(EX_UNAVAILABLE);
-	fclose(out);
-	close(fd);
-	status = json_loadb(text, len, JSON_DECODE_INT_AS_REAL, &error);
+	json_t *status = json_loadb(text, len, JSON_DECODE_INT_AS_REAL, &error);
+
 	free(text);
 	if (!status) {
 		fprintf(stderr, "%s: cannot parse the server's status: %s\n", who, error.text);
@@ -84,27 +79,21 @@ static const char *find_password(void)
 	return typed;
 }
 
-static bool is_error(const struct buf *answer, const char *code)
-{
-	return answer && answer->len > strlen(code) && answer->data[0] == '-' &&
-	       memcmp(answer->data + 1, code, strlen(code)) == 0;
-}
-
 int login_authenticate(struct client *c, const char *user, char *error, size_t error_size)
 {
 	const bool is_named = user && user[0];
-	const struct buf *answer = client_call(c, "PING");
 	const char *password = "";
 
-	if (is_named || is_error(answer, "NOAUTH")) {
+	(void)client_call(c, "PING");
+	if (is_named || client_has_error(c, "NOAUTH")) {
 		password = find_password();
 		/* A user with nopass accepts any. */
-		answer =
-			client_call_args(c, 3,
-					 (const char *const[]){ "AUTH", is_named ? user : "default",
-								password ? password : "" });
+		const char *const auth[] = { "AUTH", is_named ? user : "default",
+					     password ? password : "" };
+
+		(void)client_call_args(c, 3, auth);
 	}
-	if (is_error(answer, "WRONGPASS")) {
+	if (client_has_error(c, "WRONGPASS")) {
 		snprintf(error, error_size, "%s%s",
 			 password ? "WRONGPASS: wrong password, or the user is disabled"
 				  : "the server requires a password: set " PASSWORD_ENVIRONMENT
@@ -112,21 +101,20 @@ int login_authenticate(struct client *c, const char *user, char *error, size_t e
 			 is_named ? "" : "; --user selects an ACL user");
 		return EX_NOPERM;
 	}
-	if (!answer) {
-		snprintf(error, error_size, "%s", c->failure);
-		return EX_UNAVAILABLE;
-	}
 	/* A server that cannot take writes fails PING, but can still be examined and exported. */
-	if (answer->data[0] != '-' || is_error(answer, "MISCONF") || is_error(answer, "WORKERLOST"))
+	if (!client_error(c) || client_has_error(c, "MISCONF") || client_has_error(c, "WORKERLOST"))
 		return 0;
-	snprintf(error, error_size, "%.*s", (int)answer->len - 3, answer->data + 1);
-	return strncmp(error, "LOADING", 7) == 0 ? EX_TEMPFAIL : EX_NOPERM;
+	snprintf(error, error_size, "%s", client_error(c));
+	if (c->failure[0])
+		return EX_UNAVAILABLE;
+	return client_has_error(c, "LOADING") ? EX_TEMPFAIL : EX_NOPERM;
 }
 
-struct client *login(const char *address, const char *user, struct losses *losses, int *ret_code,
-		     char *error, size_t error_size)
+struct client *login(const char *address, const char *user, int *ret_code, char *error,
+		     size_t error_size)
 {
-	struct client *c = client_open(address, losses, error, error_size);
+	const int fd = client_connect(address, error, error_size);
+	struct client *c = fd >= 0 ? client_adopt(fd, NULL) : NULL;
 	int code = c ? login_authenticate(c, user, error, error_size) : EX_UNAVAILABLE;
 
 	if (code == 0)
@@ -135,4 +123,16 @@ struct client *login(const char *address, const char *user, struct losses *losse
 	if (c)
 		client_close(c);
 	return NULL;
+}
+
+int login_locally(const struct control_place *place, const char *who, struct client **ret)
+{
+	char address[LOGIN_ADDRESS_MAX], error[256];
+	int code = 0;
+
+	login_find_address(place, who, address);
+	*ret = login(address, place->user, &code, error, sizeof(error));
+	if (!*ret)
+		fprintf(stderr, "%s: %s\n", who, error);
+	return code;
 }

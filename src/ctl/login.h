@@ -17,10 +17,13 @@ void login_find_address(const struct control_place *place, const char *who,
 /* Connects, and logs in as `user`, or if that is NULL or empty as the default user. The password
  * comes from the environment or the terminal. NULL: `error` says why, and *ret_code is an exit
  * code. */
-struct client *login(const char *address, const char *user, struct losses *losses, int *ret_code,
-		     char *error, size_t error_size);
+struct client *login(const char *address, const char *user, int *ret_code, char *error,
+		     size_t error_size);
 
-/* The same on an open connection. Returns 0 or an exit code. The terminal is asked only once. */
+/* Both of these. Returns 0, or prints the error after `who` and returns an exit code. */
+int login_locally(const struct control_place *place, const char *who, struct client **ret);
+
+/* Logs in on an open connection. Returns 0 or an exit code. The terminal is asked only once. */
 int login_authenticate(struct client *c, const char *user, char *error, size_t error_size);
 
 #endif

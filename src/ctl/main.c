@@ -24,6 +24,7 @@
 #include "bulkhead/ipc/service.h"
 #include "commands.h"
 #include "control.h"
+#include "login.h"
 #include "options.h"
 #include "program.h"
 
@@ -111,7 +112,7 @@ static const char usage[] =
 #define BLANKS " \t\r\n"
 
 /* Joins the words with blanks. The server splits at blanks, so only a rule may hold one. */
-static size_t build_request(char request[ADMIN_REQUEST_MAX], int argc, char **argv)
+static void build_request(char request[ADMIN_REQUEST_MAX + 1], int argc, char **argv)
 {
 	size_t n = 0;
 
@@ -129,7 +130,7 @@ static size_t build_request(char request[ADMIN_REQUEST_MAX], int argc, char **ar
 		for (const char *at = argv[i]; *at; at++)
 			request[n++] = strchr(BLANKS, *at) ? ADMIN_RULE_BLANK : *at;
 	}
-	return n;
+	request[n] = '\0';
 }
 
 static int print_version(void)
@@ -142,8 +143,8 @@ static int print_version(void)
  * one: then a role restarted now would be held. */
 static int run_version(const struct control_place *place, int argc, char **argv)
 {
-	char theirs[32] = "";
-	FILE *capture;
+	char *theirs = NULL;
+	size_t len;
 	int fd, code;
 
 	if (argc == 1)
@@ -154,16 +155,13 @@ static int run_version(const struct control_place *place, int argc, char **argv)
 	fd = control_connect(place);
 	if (fd < 0)
 		return 0;
-	capture = fmemopen(theirs, sizeof(theirs), "w");
-	if (!capture)
-		return EX_OSERR;
-	code = control_converse(fd, "abi", 3, capture);
-	fclose(capture);
-	close(fd);
-	if (code != 0 || (unsigned)atoi(theirs) == BH_ABI)
-		return code;
-	fprintf(stderr, "the running server has abi %s", theirs);
-	return 1;
+	code = control_fetch(fd, "abi", &theirs, &len);
+	if (code == 0 && (unsigned)atoi(theirs) != BH_ABI) {
+		fprintf(stderr, "the running server has abi %s", theirs);
+		code = 1;
+	}
+	free(theirs);
+	return code;
 }
 
 /* It needs libcurl, and this program does not. It never writes to the default directory. */
@@ -184,22 +182,40 @@ static int run_restore(const struct control_place *place, int argc, char **argv)
 
 static int run_checkpoint(const struct control_place *place, int argc, char **argv)
 {
+	struct client *c;
+
 	(void)argv;
 	if (argc > 1)
 		die_usage("usage: checkpoint");
-	return checkpoint_run(place);
+	control_audit(place, "checkpoint");
+	int code = login_locally(place, "bulkheadctl checkpoint", &c);
+
+	if (code != 0)
+		return code;
+	(void)client_call(c, "CHECKPOINT");
+	/* The server is of an older release, or the user may only SAVE. */
+	if (client_has_error(c, "ERR unknown command") || client_has_error(c, "NOPERM"))
+		(void)client_call(c, "SAVE");
+	if (client_error(c)) {
+		fprintf(stderr, "bulkheadctl checkpoint: %s\n", client_error(c));
+		code = c->failure[0] ? EX_UNAVAILABLE : 1;
+	} else {
+		puts("all shards are saved");
+	}
+	client_close(c);
+	return code;
 }
 
 static int run_on_server(const struct control_place *place, int argc, char **argv)
 {
-	char request[ADMIN_REQUEST_MAX];
-	size_t len = build_request(request, argc, argv);
+	char request[ADMIN_REQUEST_MAX + 1];
 
+	build_request(request, argc, argv);
 	/* The node may have to adopt its cluster's placement rule first. */
 	if (argc > 1 && strcmp(argv[0], "cluster") == 0 && strcmp(argv[1], "join") == 0)
-		return control_converse_across_restart(place, request, len, stdout);
+		return control_converse_across_restart(place, request, stdout);
 	int fd = control_connect_or_die(place);
-	int code = control_converse(fd, request, len, stdout);
+	int code = control_converse(fd, request, stdout);
 
 	/* The connection ends with the supervisor, so the next one can be started at once. */
 	if ((code == EX_OK || code == ADMIN_EXIT_NOT_ARCHIVED) && strcmp(argv[0], "stop") == 0)

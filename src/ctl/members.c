@@ -58,6 +58,16 @@ void members_close(struct member_access *access)
 	access->tls.context = NULL;
 }
 
+json_t *members_read_view(const struct buf *reply)
+{
+	struct resp_head head;
+
+	if (!reply || resp_read_head(reply->data, reply->len, &head) != RESP_READ_DONE ||
+	    head.type != '$' || head.value <= 0)
+		return NULL;
+	return json_loadb(reply->data + head.bytes, (size_t)head.value, 0, NULL);
+}
+
 struct member_address members_address(const struct member_access *access, const char *host,
 				      const json_t *member)
 {
@@ -72,8 +82,8 @@ struct member_address members_address(const struct member_access *access, const 
 }
 
 struct client *members_login(const struct member_access *access,
-			     const struct member_address *address, struct losses *losses,
-			     int timeout_ms, char error[TLS_ERROR_MAX])
+			     const struct member_address *address, int timeout_ms,
+			     char error[TLS_ERROR_MAX])
 {
 	static const struct import_tls plain;
 	struct tls_session *tls;
@@ -87,9 +97,8 @@ struct client *members_login(const struct member_access *access,
 
 	if (fd < 0)
 		return NULL;
-	struct client *member = client_adopt(fd, losses);
+	struct client *member = client_adopt(fd, tls);
 
-	member->tls = tls;
 	member->timeout_ms = timeout_ms;
 	if (login_authenticate(member, access->user, error, TLS_ERROR_MAX) == 0)
 		return member;

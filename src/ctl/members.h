@@ -28,12 +28,14 @@ void members_open(struct member_access *access, const struct control_place *plac
 		  struct client *local);
 void members_close(struct member_access *access);
 
-/* Chooses the port of `member`, an element of `members` in the reply to CRDT.IMPORT. */
+/* Returns the JSON text in a reply to CRDT.IMPORT, or NULL. `reply` may be NULL. */
+json_t *members_read_view(const struct buf *reply);
+/* Chooses the port of `member`, an element of `members` in that text. */
 struct member_address members_address(const struct member_access *access, const char *host,
 				      const json_t *member);
 /* Connects and logs in. Returns NULL, and says why in `error`, if that fails. */
 struct client *members_login(const struct member_access *access,
-			     const struct member_address *address, struct losses *losses,
-			     int timeout_ms, char error[TLS_ERROR_MAX]);
+			     const struct member_address *address, int timeout_ms,
+			     char error[TLS_ERROR_MAX]);
 
 #endif

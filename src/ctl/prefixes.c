@@ -98,16 +98,13 @@ static void call(struct client *c, uint32_t argc, const char *const *argv, struc
 
 static void ask_about(struct client *c, const char *key, size_t len)
 {
-	resp_write_array_head(&c->out, 5);
-	resp_write_bulk_str(&c->out, "MEMORY");
+	(void)client_begin(c, "MEMORY", 4);
 	resp_write_bulk_str(&c->out, "USAGE");
 	resp_write_bulk(&c->out, key, len);
 	resp_write_bulk_str(&c->out, "SAMPLES");
 	resp_write_bulk_str(&c->out, SAMPLED_ELEMENTS);
 	client_sent(c, ABOUT_FORWARDED, 0, 0, NULL, 0);
-	resp_write_array_head(&c->out, 2);
-	resp_write_bulk_str(&c->out, "PTTL");
-	resp_write_bulk(&c->out, key, len);
+	resp_write_bulk(client_begin(c, "PTTL", 1), key, len);
 	client_sent(c, ABOUT_FORWARDED, 0, 0, NULL, 0);
 }
 
@@ -356,7 +353,6 @@ static void print_json(const struct report *r)
 static int prefixes_run(const struct control_place *place, int argc, char **argv)
 {
 	static struct report r;
-	static struct losses losses;
 	uint64_t rows_max = ROWS_DEFAULT;
 	bool is_json = false;
 	const struct cmdline_option options[] = {
@@ -365,17 +361,13 @@ static int prefixes_run(const struct control_place *place, int argc, char **argv
 		{ "json", .flag = &is_json },
 		{ 0 },
 	};
-	char address[LOGIN_ADDRESS_MAX], error[256];
-	int code = 0;
 
 	r.pattern = "*";
 	parse_or_die(argc, argv, options, NULL);
-	login_find_address(place, WHO, address);
-	r.client = login(address, place->user, &losses, &code, error, sizeof(error));
-	if (!r.client) {
-		fprintf(stderr, WHO ": %s\n", error);
+	const int code = login_locally(place, WHO, &r.client);
+
+	if (code != 0)
 		return code;
-	}
 	scan_node(&r);
 	client_close(r.client);
 	prefix_table_finish(&r.table, rows_max);

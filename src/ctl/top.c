@@ -61,15 +61,10 @@ static bool parse_options(int argc, char **argv, struct options *ret)
 /* Takes over the connection `fd`. Returns an exit code. */
 static int fetch(int fd, struct snapshot *ret)
 {
-	static const char request[] = ADMIN_SAMPLES;
 	char *text = NULL;
 	size_t len = 0;
-	FILE *out = open_memstream(&text, &len);
-	int code = out ? control_converse(fd, request, sizeof(request) - 1, out) : EX_OSERR;
+	const int code = control_fetch(fd, ADMIN_SAMPLES, &text, &len);
 
-	if (out)
-		fclose(out);
-	close(fd);
 	if (code == 0)
 		snapshot_load(ret, text, len);
 	free(text);

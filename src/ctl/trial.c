@@ -149,23 +149,6 @@ static const char restore_keys_usage[] =
 	"  Exit codes: 0 success; 1 no key matches, or one could not be restored; otherwise\n"
 	"  those of restore and import.\n";
 
-/* A wrong address or password should show before the archive is fetched. */
-static int check_login(const struct control_place *place)
-{
-	static struct losses losses;
-	char address[LOGIN_ADDRESS_MAX], error[256];
-	int code = 0;
-
-	login_find_address(place, WHO, address);
-	struct client *c = login(address, place->user, &losses, &code, error, sizeof(error));
-
-	if (c)
-		client_close(c);
-	else
-		fprintf(stderr, WHO ": %s\n", error);
-	return code;
-}
-
 /* Makes the directory's data, as an RDB file, the standard input. */
 static int convert(char *dir)
 {
@@ -208,10 +191,14 @@ static int restore_keys_run(const struct control_place *place, int argc, char **
 	parse_or_die(argc, argv, options, NULL);
 	if (!trial.from || !trial.to_time || !selection_is_given())
 		die_usage("--from, --to-time, and --match or --exact are needed");
-	int code = check_login(place);
+	/* A wrong address or password should show before the archive is fetched. */
+	struct client *c;
+	int code = login_locally(place, WHO, &c);
 
-	if (code == 0)
-		code = trial_run(trial, convert);
+	if (code != 0)
+		return code;
+	client_close(c);
+	code = trial_run(trial, convert);
 	return code != 0 ? code : import_selected(place, &choice);
 }
 

@@ -119,7 +119,7 @@ bool import_cluster_reconnect(struct import *im)
 	c->used = c->latest;
 	c->deposed_looks = 0;
 	replace_server(im, next);
-	client_follow(next, &(struct client_follower){ on_handover, on_wait, im });
+	next->follower = (struct client_follower){ on_handover, on_wait, im };
 	if (!im->is_dry_run)
 		fprintf(stderr, "importing into the primary, node %u\n", c->used.node->id);
 	return true;

@@ -195,8 +195,7 @@ static void pass_on(struct import *im, const struct import_request *c, uint64_t 
 	}
 	if (im->only_db != IMPORT_DB_ALL && import_is_arg(c, 0, "FLUSHALL")) {
 		if (import_select(im, (uint64_t)im->only_db, &why)) {
-			resp_write_array_head(&im->server->out, 1);
-			resp_write_bulk_str(&im->server->out, "FLUSHDB");
+			(void)client_begin(im->server, "FLUSHDB", 0);
 			client_sent(im->server, ABOUT_NOTHING, 0, position, NULL, 0);
 		}
 		return;

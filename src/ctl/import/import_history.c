@@ -94,7 +94,6 @@ void import_history_end(struct import *im, struct import_history *h, bool is_tru
 {
 	const struct feed_history *at = &h->at;
 	const uint64_t numbers[] = { at->offset, at->since, at->tested, at->db };
-	struct buf *out = &im->server->out;
 
 	if (im->is_in_transaction)
 		discard_transaction(im, h);
@@ -102,10 +101,9 @@ void import_history_end(struct import *im, struct import_history *h, bool is_tru
 	if (!is_trusted || im->losses.count > 0 || im->failure[0] || im->server->failure[0])
 		return;
 	const size_t len = MIN(h->backlog.len, h->backlog_max);
+	struct buf *out = client_begin(im->server, "REPLCONF", 7);
 
 	buf_reserve(&h->backlog, 0);
-	resp_write_array_head(out, 8);
-	resp_write_bulk_str(out, "REPLCONF");
 	resp_write_bulk_str(out, "UNFOLLOW");
 	resp_write_bulk_str(out, at->replid);
 	for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++)

@@ -35,8 +35,7 @@ static bool wants_indexes(const struct import *im)
 void import_write_command(struct import *im, const char *name, const struct arg *args,
 			  uint32_t count)
 {
-	resp_write_array_head(&im->server->out, 1 + (size_t)count);
-	resp_write_bulk_str(&im->server->out, name);
+	(void)client_begin(im->server, name, count);
 	for (uint32_t i = 0; i < count; i++)
 		resp_write_bulk(&im->server->out, args[i].ptr, args[i].len);
 }
@@ -45,10 +44,8 @@ void import_write_command(struct import *im, const char *name, const struct arg 
 static void write_create(struct import *im, const char *option, const struct arg *args,
 			 uint32_t count)
 {
-	struct buf *out = &im->server->out;
+	struct buf *out = client_begin(im->server, "FT.CREATE", (uint64_t)count + (option != NULL));
 
-	resp_write_array_head(out, 1 + (size_t)count + (option != NULL));
-	resp_write_bulk_str(out, "FT.CREATE");
 	for (uint32_t i = 0; i < count; i++) {
 		resp_write_bulk(out, args[i].ptr, args[i].len);
 		if (i == 0 && option != NULL)
@@ -132,10 +129,7 @@ static bool await_reply(struct client *c, struct search_error *error)
 {
 	client_sent(c, ABOUT_ANSWER, 0, c->applied, NULL, 0);
 	client_finish(c);
-	if (c->failure[0])
-		return search_fail(error, "%s", c->failure);
-	return c->answer.data[0] != '-' ||
-	       search_fail(error, "%.*s", (int)c->answer.len - 3, c->answer.data + 1);
+	return !client_error(c) || search_fail(error, "%s", client_error(c));
 }
 
 static bool call(struct import *im, const char *name, const struct arg *args, uint32_t count,

@@ -87,26 +87,12 @@ static void take_partitions(struct import_cluster *c, const json_t *records,
 	}
 }
 
-static const struct buf *send_renewal(const struct import_cluster *c, struct client *member)
-{
-	static const char too_old[] = "-ERR syntax error\r\n";
-	const char *const argv[] = { "CRDT.IMPORT", c->token, "HOLD" };
-	const struct buf *reply = client_call_args(member, 2u + c->holds_writes, argv);
-
-	if (reply && reply->len == strlen(too_old) && memcmp(reply->data, too_old, reply->len) == 0)
-		return client_call_args(member, 2, argv);
-	return reply;
-}
-
 bool import_cluster_renew(struct import_cluster *c, struct client *member)
 {
-	const struct buf *reply = send_renewal(c, member);
-	struct resp_head head;
-	json_t *view = NULL;
+	const char *const argv[] = { "CRDT.IMPORT", c->token, "HOLD" };
+	const struct buf *reply = client_call_args(member, 2u + c->holds_writes, argv);
+	json_t *view = members_read_view(reply);
 
-	if (reply && resp_read_head(reply->data, reply->len, &head) == RESP_READ_DONE &&
-	    head.type == '$' && head.value > 0)
-		view = json_loadb(reply->data + head.bytes, (size_t)head.value, 0, NULL);
 	if (!view) {
 		snprintf(c->error, sizeof(c->error), "%.*s", reply ? (int)reply->len - 3 : 200,
 			 reply ? reply->data + 1 : member->failure);
@@ -134,11 +120,14 @@ bool import_cluster_renew(struct import_cluster *c, struct client *member)
 struct client *import_cluster_connect(struct import *im, const struct cluster_node *n)
 {
 	struct import_cluster *c = im->cluster;
-	struct client *member = n->address.text[0] ? members_login(&c->access, &n->address,
-								   &im->losses, ANSWER_MS, c->error)
-						   : NULL;
+	struct client *member =
+		n->address.text[0] ? members_login(&c->access, &n->address, ANSWER_MS, c->error)
+				   : NULL;
 
-	if (!member || import_cluster_renew(c, member))
+	if (!member)
+		return NULL;
+	member->losses = &im->losses;
+	if (import_cluster_renew(c, member))
 		return member;
 	client_close(member);
 	return NULL;

@@ -22,8 +22,7 @@ static bool connect_source(struct import_offset *o)
 
 	if (fd < 0)
 		return false;
-	o->client = client_adopt(fd, &o->unused);
-	o->client->tls = tls;
+	o->client = client_adopt(fd, tls);
 	if (o->password && o->user[0])
 		client_ask(o->client, 3, (const char *const[]){ "AUTH", o->user, o->password });
 	else if (o->password)
@@ -56,7 +55,7 @@ bool import_offset_take(struct import_offset *o, uint64_t *ret)
 	o->unanswered_ms = 0;
 	*ret = client_info_field(o->client, "master_repl_offset");
 	/* Redis' replicas need no INFO, so a masteruser usually lacks it. */
-	o->is_denied = strncmp(o->client->answer.data, "-NOPERM", 7) == 0;
+	o->is_denied = client_has_error(o->client, "NOPERM");
 	if (o->is_denied && !o->im->is_replica)
 		return import_fail(o->im, EX_NOPERM,
 				   "%s: the user may not run INFO, which is needed to read the "

@@ -9,9 +9,8 @@ struct import_offset {
 	struct import *im;
 	const char *address, *user, *password; /* the last two may be NULL */
 	struct client *client;                 /* NULL: not connected */
-	struct losses unused;
-	bool is_pending; /* a question has been sent */
-	bool is_denied;  /* the user may not run INFO */
+	bool is_pending;                       /* a question has been sent */
+	bool is_denied;                        /* the user may not run INFO */
 	uint64_t asked_ms,
 		unanswered_ms; /* of the last attempt, and of the first since an answer */
 };

@@ -99,7 +99,7 @@ static bool open_link(struct import *im, struct cluster_node *n)
 	n->db = 0;
 	if (!n->link || n->link->in.len > 0) /* it has stepped down already */
 		return false;
-	client_follow(n->link, &(struct client_follower){ .on_wait = on_wait, .arg = im });
+	n->link->follower = (struct client_follower){ .on_wait = on_wait, .arg = im };
 	count_evictions(im, n);
 	return true;
 }
@@ -166,9 +166,7 @@ bool import_partitions_renew(struct import *im)
 static void send_request(struct cluster_node *n, const struct routed_request *r)
 {
 	if (n->db != r->db) {
-		resp_write_array_head(&n->link->out, 2);
-		resp_write_bulk_str(&n->link->out, "SELECT");
-		resp_write_bulk_int(&n->link->out, (int64_t)r->db);
+		resp_write_bulk_int(client_begin(n->link, "SELECT", 1), (int64_t)r->db);
 		client_sent(n->link, ABOUT_COMMAND, (uint32_t)r->db, 0, "SELECT", strlen("SELECT"));
 		n->db = r->db;
 	}

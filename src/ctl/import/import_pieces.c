@@ -44,10 +44,8 @@ static void put_key(struct import *im, const struct rdb_file *f)
 static struct buf *begin(struct import *im, const struct rdb_file *f, const char *command,
 			 uint64_t more)
 {
-	struct buf *out = &im->server->out;
+	struct buf *out = client_begin(im->server, command, 1 + more);
 
-	resp_write_array_head(out, 2 + more);
-	resp_write_bulk_str(out, command);
 	put_key(im, f);
 	return out;
 }
@@ -462,10 +460,8 @@ static void send_facts(struct pieces *p, const struct rdb_stream_part *s)
 
 static void send_group(struct pieces *p, const struct rdb_element *e)
 {
-	struct buf *out = &p->im->server->out;
+	struct buf *out = client_begin(p->im->server, "XGROUP", 6);
 
-	resp_write_array_head(out, 7);
-	resp_write_bulk_str(out, "XGROUP");
 	resp_write_bulk_str(out, "CREATE");
 	put_key(p->im, p->f);
 	resp_write_bulk(out, e->bytes, e->len);

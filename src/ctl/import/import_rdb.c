@@ -177,8 +177,7 @@ static void import_library(struct import *im, const struct rdb_file *f)
 		losses_add(&im->losses, "a function library", "its code exceeds " IMPORT_LIMITS);
 		return;
 	}
-	resp_write_array_head(out, 3u + replaces);
-	resp_write_bulk_str(out, "FUNCTION");
+	(void)client_begin(im->server, "FUNCTION", 2u + replaces);
 	resp_write_bulk_str(out, "LOAD");
 	if (replaces)
 		resp_write_bulk_str(out, "REPLACE");
@@ -201,11 +200,9 @@ static bool announces_commands(const struct rdb_file *f)
 /* Most facts are about the server that wrote the file: its version, memory, role. */
 static bool import_fact(struct import *im, const struct rdb_file *f, bool *has_commands)
 {
-	struct buf *out = &im->server->out;
-
 	if (is_name(f, "lua") && !im->selects) { /* a script for EVALSHA, before Redis 7.0 */
-		resp_write_array_head(out, 3);
-		resp_write_bulk_str(out, "SCRIPT");
+		struct buf *out = client_begin(im->server, "SCRIPT", 2);
+
 		resp_write_bulk_str(out, "LOAD");
 		resp_write_bulk(out, f->text.data, f->text.len);
 		client_sent(im->server, ABOUT_COMMAND, 0, 0, "SCRIPT LOAD", 11);

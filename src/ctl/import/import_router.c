@@ -257,9 +257,10 @@ static void destroy(void *arg)
 struct client *import_router_open(struct import *im)
 {
 	struct import_router *r = mem_calloc(1, sizeof(*r));
-	struct client *server = client_adopt(-1, &im->losses);
+	struct client *server = client_adopt(-1, NULL);
 
 	r->im = im;
+	server->losses = &im->losses;
 	server->router = (struct client_router){ route, destroy, r };
 	return server;
 }

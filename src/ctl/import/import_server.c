@@ -76,15 +76,15 @@ static uint64_t count_databases(struct client *server)
 
 static bool connect_server(struct import *im)
 {
-	static const char unknown[] = "-ERR unknown command";
 	char error[256];
 	int code = 0;
 
-	im->server = im->is_startup ? client_adopt(STDIN_FILENO, &im->losses)
-				    : login(im->address, im->place->user, &im->losses, &code, error,
-					    sizeof(error));
+	im->server = im->is_startup
+			     ? client_adopt(STDIN_FILENO, NULL)
+			     : login(im->address, im->place->user, &code, error, sizeof(error));
 	if (!im->server)
 		return import_fail(im, code, "%s", error);
+	im->server->losses = &im->losses;
 	/* The output of an import that the server has started goes to its log. */
 	log_hides_user_data =
 		im->is_startup &&
@@ -92,8 +92,7 @@ static bool connect_server(struct import *im)
 		       "yes") == 0;
 	im->selected_db = 0;
 	im->databases = read_size(im, "databases", 0);
-	if (im->server->answer.len >= strlen(unknown) &&
-	    memcmp(im->server->answer.data, unknown, strlen(unknown)) == 0)
+	if (client_has_error(im->server, "ERR unknown command"))
 		im->databases = count_databases(im->server);
 	if (im->databases == 0 && !im->server->failure[0])
 		return import_fail(im, EX_NOPERM, "the server rejected CONFIG GET: %.*s",
@@ -111,9 +110,7 @@ bool import_select(struct import *im, uint64_t db, const char **ret_why)
 		return false;
 	}
 	if ((uint64_t)im->selected_db != db) {
-		resp_write_array_head(&im->server->out, 2);
-		resp_write_bulk_str(&im->server->out, "SELECT");
-		resp_write_bulk_int(&im->server->out, (int64_t)db);
+		resp_write_bulk_int(client_begin(im->server, "SELECT", 1), (int64_t)db);
 		client_sent(im->server, ABOUT_NOTHING, (uint32_t)db, im->server->applied, NULL, 0);
 		im->selected_db = (int64_t)db;
 	}
@@ -190,18 +187,14 @@ uint64_t import_count_evictions(struct import *im)
  * without primaries answers it with an error. */
 static bool identify_as_import(struct import *im)
 {
-	static const char *const refusals[] = { "-NOPERM", "-ERR unknown command" };
-	const struct buf *answer = client_call(im->server, "CRDT.IMPORT 0");
-
-	for (size_t i = 0; answer && i < sizeof(refusals) / sizeof(refusals[0]); i++) {
-		if (memmem(answer->data, answer->len, refusals[i], strlen(refusals[i])))
-			return import_fail(
-				im, EX_NOPERM,
-				"this import needs the command CRDT.IMPORT; give the user "
-				"+crdt.import +config|set, and do not rename it: %.*s",
-				(int)answer->len - 3, answer->data + 1);
-	}
-	return true;
+	(void)client_call(im->server, "CRDT.IMPORT 0");
+	if (!client_has_error(im->server, "NOPERM") &&
+	    !client_has_error(im->server, "ERR unknown command"))
+		return true;
+	return import_fail(im, EX_NOPERM,
+			   "this import needs the command CRDT.IMPORT; give the user "
+			   "+crdt.import +config|set, and do not rename it: %s",
+			   client_error(im->server));
 }
 
 static bool begin_import_mode(struct import *im, uint64_t reserved_dbs)
@@ -220,7 +213,7 @@ static bool begin_import_mode(struct import *im, uint64_t reserved_dbs)
 	if (im->mode_fd < 0)
 		return import_fail(im, EX_UNAVAILABLE, "cannot connect to the control socket: %s",
 				   strerror(errno));
-	const int code = control_converse(im->mode_fd, request, strlen(request), stderr);
+	const int code = control_converse(im->mode_fd, request, stderr);
 
 	return code == 0 ||
 	       import_fail(im, EX_UNAVAILABLE, "the server refuses import mode%s",
@@ -303,10 +296,9 @@ static bool takes_all_keys(struct import *im)
 
 	if (!has_factor && !im->server->needs_all_slots)
 		return true;
-	const struct buf *answer = client_call_args(im->server, 4, probe);
-	if (answer && strncmp(answer->data, "-MOVED", 6) != 0 &&
-	    strncmp(answer->data, "-CROSSSLOT", 10) != 0 &&
-	    strncmp(answer->data, "-CLUSTERDOWN", 12) != 0)
+	if (client_call_args(im->server, 4, probe) && !client_has_error(im->server, "MOVED") &&
+	    !client_has_error(im->server, "CROSSSLOT") &&
+	    !client_has_error(im->server, "CLUSTERDOWN"))
 		return true;
 	return import_fail(
 		im, EX_UNAVAILABLE,

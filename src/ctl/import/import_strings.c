@@ -64,8 +64,7 @@ static void send_one_by_one(struct import *im, const struct batch *b)
 	       resp_skip(p, (size_t)(end - p), &key_bytes) == RESP_READ_DONE &&
 	       resp_skip(p + key_bytes, (size_t)(end - p) - key_bytes, &value_bytes) ==
 		       RESP_READ_DONE) {
-		resp_write_array_head(&server->out, im->replaces ? 3 : 4);
-		resp_write_bulk_str(&server->out, "SET");
+		(void)client_begin(server, "SET", im->replaces ? 2 : 3);
 		buf_append(&server->out, p, key_bytes + value_bytes);
 		if (!im->replaces)
 			resp_write_bulk_str(&server->out, "NX");
@@ -98,8 +97,7 @@ static void send_batch(struct import *im, struct batch *open)
 
 	*sent = *open;
 	*open = empty;
-	resp_write_array_head(&server->out, 1 + 2 * (uint64_t)sent->keys);
-	resp_write_bulk_str(&server->out, im->replaces ? "MSET" : "MSETNX");
+	(void)client_begin(server, im->replaces ? "MSET" : "MSETNX", 2 * (uint64_t)sent->keys);
 	buf_append(&server->out, sent->pairs.data, sent->pairs.len);
 	sent->request = client_sent_attempt(server, &sent->is_refused);
 }

@@ -98,7 +98,6 @@ static bool is_same(const struct address *a, const struct address *b)
  * that has protected mode turned off. Closes the connection. */
 static void require_protection(int fd, const struct address *server)
 {
-	static struct losses losses;
 	const struct sockaddr *listener = (const void *)&shadow.listen_at.socket;
 	char mode[8];
 
@@ -106,7 +105,7 @@ static void require_protection(int fd, const struct address *server)
 		close(fd);
 		return;
 	}
-	struct client *c = client_adopt(fd, &losses);
+	struct client *c = client_adopt(fd, NULL);
 
 	c->timeout_ms = ANSWER_MS;
 	const struct buf *answer = client_call(c, "PING");

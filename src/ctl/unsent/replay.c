@@ -41,7 +41,6 @@ static struct {
 	struct member_access access;
 	json_t *view; /* the reply to CRDT.IMPORT, with the members' ports; or NULL */
 	bool overwrites;
-	struct losses losses;
 	struct server *servers, *current;
 	void *keys; /* a tree of struct key_state */
 	char reason[512];
@@ -61,7 +60,7 @@ static struct server *find_server(const struct member_address *address)
 	s = mem_calloc(1, sizeof(*s));
 	*s = (struct server){ .next = replay.servers, .address = *address };
 	replay.servers = s;
-	s->client = members_login(&replay.access, address, &replay.losses, TIMEOUT_MS, error);
+	s->client = members_login(&replay.access, address, TIMEOUT_MS, error);
 	if (s->client == NULL)
 		fprintf(stderr, WHO ": %s\n", error);
 	return s;
@@ -117,20 +116,15 @@ static struct server *find_primary(struct server *local)
 static void learn_members(const struct control_place *place, const char *address)
 {
 	char error[TLS_ERROR_MAX];
-	struct resp_head head;
 	int code;
-	struct client *c = login(address, place->user, &replay.losses, &code, error, sizeof(error));
+	struct client *c = login(address, place->user, &code, error, sizeof(error));
 
 	if (c == NULL) {
 		fprintf(stderr, WHO ": %s\n", error);
 		exit(code);
 	}
 	members_open(&replay.access, place, c);
-	const struct buf *reply = client_call(c, "CRDT.IMPORT 0");
-
-	if (reply != NULL && resp_read_head(reply->data, reply->len, &head) == RESP_READ_DONE &&
-	    head.type == '$' && head.value > 0)
-		replay.view = json_loadb(reply->data + head.bytes, (size_t)head.value, 0, NULL);
+	replay.view = members_read_view(client_call(c, "CRDT.IMPORT 0"));
 	client_close(c);
 }
 
@@ -217,26 +211,15 @@ static const char *find_objection(const struct unsent_transaction *t)
 
 static void send_command(struct client *c, const char *name, const struct arg *argument)
 {
-	resp_write_array_head(&c->out, argument != NULL ? 2 : 1);
-	resp_write_bulk_str(&c->out, name);
+	(void)client_begin(c, name, argument != NULL ? 1 : 0);
 	if (argument != NULL)
 		resp_write_bulk(&c->out, argument->ptr, argument->len);
 	client_sent(c, ABOUT_FORWARDED, 0, 0, NULL, 0);
 }
 
-/* For a command whose reply does not matter. */
-static void send_quietly(struct client *c, const char *name)
-{
-	resp_write_array_head(&c->out, 1);
-	resp_write_bulk_str(&c->out, name);
-	client_sent(c, ABOUT_NOTHING, 0, 0, NULL, 0);
-}
-
 static void send_select(struct client *c, uint64_t db)
 {
-	resp_write_array_head(&c->out, 2);
-	resp_write_bulk_str(&c->out, "SELECT");
-	resp_write_bulk_int(&c->out, (int64_t)db);
+	resp_write_bulk_int(client_begin(c, "SELECT", 1), (int64_t)db);
 	client_sent(c, ABOUT_FORWARDED, 0, 0, NULL, 0);
 }
 
@@ -339,7 +322,8 @@ static const char *check_keys(const struct unsent_transaction *t)
 		struct client *c = replay.current->client;
 
 		buf_clear(&c->answer);
-		send_quietly(c, "UNWATCH");
+		(void)client_begin(c, "UNWATCH", 0);
+		client_sent(c, ABOUT_NOTHING, 0, 0, NULL, 0);
 		send_exists(c, t, true);
 		replies = await_replies(c);
 		error = c->failure[0] != '\0' ? c->failure : find_error(replies);
