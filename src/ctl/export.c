@@ -22,12 +22,11 @@
 #include "bulkhead/ipc/export.h"
 #include "bulkhead/ipc/follower.h"
 
-#include "export_indexes.h"
-#include "export_target.h"
+#include "export_file.h"
 #include "login.h"
 #include "program.h"
 
-enum { MARK_BYTES = 40, LINE_BYTES = 512, READ_BYTES = 256 << 10, INTERRUPTED = 130 };
+enum { MARK_BYTES = 40, LINE_BYTES = 512, READ_BYTES = 256 << 10 };
 
 #define WHO "bulkheadctl export"
 #define KEPT_ADVICE "; choose another name, or replace it with --accept-data-loss"
@@ -59,7 +58,7 @@ static void on_interrupt(int sig)
 	(void)sig;
 	if (is_unfinished)
 		unlink(file.temporary);
-	_exit(INTERRUPTED);
+	_exit(PROGRAM_INTERRUPTED);
 }
 
 static int complain(int code, const char *what, const char *why)

@@ -1,7 +1,7 @@
 # ctl: bulkheadctl.
 # Everything but main() is an archive, so that tests can link it.
 noinst_LIBRARIES += src/ctl/libctl.a
-CTL_LIBS = src/ctl/libctl.a src/net/libnet.a src/metrics/libmetrics.a $(TLS_LIBS) $(COMMAND_LIBS) $(RDB_LIBS) \
+CTL_LIBS = src/ctl/libctl.a src/net/libnet.a src/metrics/libmetrics.a src/log/liblog.a $(TLS_LIBS) $(COMMAND_LIBS) $(RDB_LIBS) \
 	$(RESP_LIBS) $(IPC_LIBS) $(JANSSON_LIBS) $(ZLIB_LIBS) $(EV_LIBS)
 CTL_CPPFLAGS = $(AM_CPPFLAGS) -I$(top_srcdir)/src/ctl $(JANSSON_CFLAGS) $(ZLIB_CFLAGS)
 src_ctl_libctl_a_SOURCES = \
@@ -10,8 +10,7 @@ src_ctl_libctl_a_SOURCES = \
 	src/ctl/cluster_restore.c \
 	src/ctl/control.c \
 	src/ctl/export.c \
-	src/ctl/export_indexes.c \
-	src/ctl/export_target.c \
+	src/ctl/export_file.c \
 	src/ctl/import/import.c \
 	src/ctl/import/import_backup.c \
 	src/ctl/import/import_cluster.c \

@@ -1,18 +1,19 @@
 /* The commands that restore an archive into a temporary directory, only to read its data. */
 #include "commands.h"
 
-#include <ftw.h>
+#include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sysexits.h>
 
+#include "bulkhead/log/names.h"
 #include "login.h"
 #include "program.h"
 #include "selection.h"
 
-enum { OPEN_DIRS_MAX = 8, OPTION_BYTES = 16 };
+enum { OPTION_BYTES = 16 };
 
 /* The options of `bulkheadctl restore` that choose the data. NULL: not given. */
 struct trial {
@@ -26,14 +27,6 @@ struct trial {
 		TRIAL_OPTION("history", (t).history), TRIAL_OPTION("endpoint", (t).endpoint), \
 		TRIAL_OPTION("region", (t).region), TRIAL_OPTION("credentials", (t).credentials), \
 		TRIAL_OPTION("jobs", (t).jobs), TRIAL_OPTION("retries", (t).retries)
-
-static int remove_entry(const char *path, const struct stat *st, int type, struct FTW *walk)
-{
-	(void)st;
-	(void)type;
-	(void)walk;
-	return remove(path);
-}
 
 static int restore_into(struct trial t, char *dir)
 {
@@ -72,8 +65,10 @@ static int trial_run(struct trial t, int (*use)(char *dir))
 	code = restore_into(t, dir);
 	if (code == 0)
 		code = use(dir);
-	if (nftw(dir, remove_entry, OPEN_DIRS_MAX, FTW_DEPTH | FTW_PHYS) != 0)
-		fprintf(stderr, "bulkheadctl: cannot remove %s: %m\n", dir);
+	const int err = log_remove_tree(AT_FDCWD, dir);
+
+	if (err != 0)
+		fprintf(stderr, "bulkheadctl: cannot remove %s: %s\n", dir, strerror(-err));
 	program_catch_interrupts(false);
 	return code;
 }

@@ -44,10 +44,10 @@ enum {
 	IMPORT_DB_NONE = -1,
 	IMPORT_FAILURE_BYTES = 512,
 	IMPORT_STAGING_BYTES = 64,
-	IMPORT_DB_ALL = -1,
 	IMPORT_ARGS_KNOWN = 6, /* enough for the options of COPY */
 };
 
+#define IMPORT_DB_ALL UINT64_MAX
 #define IMPORT_LIMITS "proto-max-bulk-len or client-query-buffer-limit"
 
 enum { IMPORT_STRING_KIND = 0 }; /* the RDB type */
@@ -59,9 +59,9 @@ struct import {
 	bool is_dry_run;
 	/* Run by bulkheadd (ADR 30): standard input is the connection to the server. */
 	bool is_startup;
-	bool is_replica; /* likewise, for REPLICAOF (ADR 47) */
-	bool awaits_wal; /* succeed only when the data is durable */
-	int64_t only_db; /* IMPORT_DB_ALL */
+	bool is_replica;  /* likewise, for REPLICAOF (ADR 47) */
+	bool awaits_wal;  /* succeed only when the data is durable */
+	uint64_t only_db; /* IMPORT_DB_ALL */
 	struct import_tls tls;
 	/* the server */
 	const struct control_place *place;
@@ -116,6 +116,11 @@ struct import {
 	int64_t lag; /* -1: there is none to show */
 };
 
+static inline bool import_wants_db(const struct import *im, uint64_t db)
+{
+	return im->only_db == IMPORT_DB_ALL || im->only_db == db;
+}
+
 /* Set by Ctrl-C: how often. */
 extern volatile int import_interrupts;
 
@@ -138,8 +143,8 @@ void import_ask_for_room(struct import *im);
 /* Returns once keys expire and other clients can write again. */
 void import_end_commands(struct import *im);
 
-/* Updates and returns im->evicted. */
-uint64_t import_count_evictions(struct import *im);
+/* Updates and returns im->evicted, by asking this connection to the primary. */
+uint64_t import_count_evictions(struct import *im, struct client *primary);
 /* Returns true if import_flush() would delete anything. */
 bool import_has_data(struct import *im);
 

@@ -12,12 +12,10 @@
 
 #include "bulkhead/base/clock.h"
 #include "import/import-local.h"
+#include "program.h"
 #include "selection.h"
 
-enum {
-	CLOSE_MS = 60000,
-	INTERRUPTED = 130, /* exit code, as shells have it */
-};
+enum { CLOSE_MS = 60000 };
 
 static const char usage[] =
 	"usage: bulkheadctl [--socket PATH | --dir DIR] import [OPTIONS] FILE\n"
@@ -95,7 +93,7 @@ static void print_summary(struct import *im)
 		print_selected(im);
 	else
 		print_imported(im);
-	if (import_count_evictions(im) > 0)
+	if (import_count_evictions(im, im->server) > 0)
 		fprintf(stderr,
 			"  %" PRIu64 " keys were evicted meanwhile: maxmemory is too small\n",
 			im->evicted);
@@ -196,7 +194,6 @@ struct arguments {
 
 static void parse(struct import *im, struct arguments *a, int argc, char **argv)
 {
-	uint64_t db = UINT64_MAX;
 	bool is_replica = false;
 	const char *from = NULL;
 	const struct cmdline_option options[] = {
@@ -205,7 +202,7 @@ static void parse(struct import *im, struct arguments *a, int argc, char **argv)
 		{ "replace", .flag = &im->replaces },
 		{ "flush", .flag = &im->flushes },
 		{ "accept-data-loss", .flag = &im->accepts_loss },
-		{ "db", .number = &db, .max = INT32_MAX },
+		{ "db", .number = &im->only_db, .max = INT32_MAX },
 		{ "match", .take = selection_add_pattern },
 		{ "exact", .take = selection_add_key },
 		{ "dry-run", .flag = &im->is_dry_run },
@@ -232,7 +229,6 @@ static void parse(struct import *im, struct arguments *a, int argc, char **argv)
 			die_usage("no value for --%s", o->name);
 		has_tls_options |= o->text && *o->text && o->text != &from;
 	}
-	im->only_db = db == UINT64_MAX ? IMPORT_DB_ALL : (int64_t)db;
 	a->from = is_replica ? import_replica_begin(im) : (char *)from;
 	if (!a->from == !a->path)
 		die_usage("either a file or --from is needed");
@@ -261,7 +257,7 @@ static int run_and_report(struct import *im, const char *who, const struct argum
 		sigaction(SIGHUP, &act, NULL);
 	sigaction(SIGTERM, &act, NULL);
 	if (!run(im, a->from, a->path) && !im->failure[0])
-		(void)import_fail(im, INTERRUPTED, "interrupted%s",
+		(void)import_fail(im, PROGRAM_INTERRUPTED, "interrupted%s",
 				  im->is_flush_due ? "" : ": the import is incomplete");
 	if (im->failure[0] && !im->is_replica)
 		fprintf(stderr, "%s: %s\n", who, im->failure);
@@ -301,7 +297,7 @@ int import_selected(const struct control_place *place, const struct import_choic
 	im.selects = true;
 	im.replaces = choice->replaces;
 	im.is_dry_run = choice->is_dry_run;
-	im.only_db = choice->db == UINT64_MAX ? IMPORT_DB_ALL : (int64_t)choice->db;
+	im.only_db = choice->db;
 	if (!im.is_dry_run)
 		control_audit(place, im.replaces ? "restore-keys --replace" : "restore-keys");
 	return run_and_report(&im, "bulkheadctl restore-keys", &(struct arguments){ .path = "-" });

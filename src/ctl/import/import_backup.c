@@ -93,6 +93,7 @@ void import_backup_settle(struct import *im)
 {
 	client_finish(im->server);
 	im->is_loaded |= !im->server->failure[0];
-	if (im->backup && im->is_loaded && im->losses.count == 0 && import_count_evictions(im) == 0)
+	if (im->backup && im->is_loaded && im->losses.count == 0 &&
+	    import_count_evictions(im, im->server) == 0)
 		import_backup_remove(im);
 }

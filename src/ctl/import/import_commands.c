@@ -183,7 +183,7 @@ static void pass_on(struct import *im, const struct import_request *c, uint64_t 
 	if (import_is_arg(c, 0, "SWAPDB"))
 		(void)read_db(c, 1, &first);
 	if (im->only_db != IMPORT_DB_ALL && crosses_dbs(c, &other) && other != first) {
-		if (other != (uint64_t)im->only_db && first != (uint64_t)im->only_db)
+		if (other != im->only_db && first != im->only_db)
 			return;
 		if (import_is_arg(c, 0, "SWAPDB"))
 			client_fail(im->server,
@@ -194,7 +194,7 @@ static void pass_on(struct import *im, const struct import_request *c, uint64_t 
 		return;
 	}
 	if (im->only_db != IMPORT_DB_ALL && import_is_arg(c, 0, "FLUSHALL")) {
-		if (import_select(im, (uint64_t)im->only_db, &why)) {
+		if (import_select(im, im->only_db, &why)) {
 			(void)client_begin(im->server, "FLUSHDB", 0);
 			client_sent(im->server, ABOUT_NOTHING, 0, position, NULL, 0);
 		}
@@ -269,16 +269,13 @@ enum import_command import_next_command(struct import *im, struct input *in, uin
 
 		return line ? IMPORT_COMMAND_RUN : IMPORT_COMMAND_CUT;
 	}
-	if (read_args(im, in, &c))
-		result = run(im, &c, position + c.len);
-	else if (im->failure[0])
+	if (!read_args(im, in, &c)) {
+		if (in->has_ended && !im->failure[0])
+			return IMPORT_COMMAND_CUT;
+		(void)import_fail(im, EX_DATAERR, "byte %" PRIu64 ": expected a command", begin);
 		return IMPORT_COMMAND_BAD;
-	else if (in->has_ended)
-		return IMPORT_COMMAND_CUT;
-	else
-		return import_fail(im, EX_DATAERR, "byte %" PRIu64 ": expected a command", begin)
-			       ? IMPORT_COMMAND_RUN
-			       : IMPORT_COMMAND_BAD;
+	}
+	result = run(im, &c, position + c.len);
 	input_release(in);
 	return result;
 }

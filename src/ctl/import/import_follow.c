@@ -135,7 +135,7 @@ static bool read_url(struct source *s, char *url)
 		if (!num_parse_u64(slash + 1, strlen(slash + 1), &db) || db > INT32_MAX)
 			return import_fail(s->im, EX_USAGE,
 					   "the URL has an invalid database number");
-		s->im->only_db = (int64_t)db;
+		s->im->only_db = db;
 	}
 	if (slash)
 		*slash = '\0';

@@ -9,7 +9,7 @@
 #include "bulkhead/rdb/indexes.h"
 #include "bulkhead/search/schema/portable.h"
 
-enum { NAME_BYTES = 200, HELD_BYTES_MAX = 64 << 20 };
+enum { NAME_BYTES = 200, HELD_BYTES_MAX = 64 << 20, INDEXED_DB = 0 };
 
 struct import_index {
 	struct import_index *next;
@@ -24,12 +24,6 @@ static void lose(struct import *im, const char *kind, struct arg name, const cha
 	losses_quote(quoted, sizeof(quoted), name.ptr, name.len, NAME_BYTES);
 	snprintf(what, sizeof(what), "%s %s", kind, quoted);
 	losses_add_named(&im->losses, what, why);
-}
-
-/* Indexes cover database 0. */
-static bool wants_indexes(const struct import *im)
-{
-	return im->only_db == IMPORT_DB_ALL || im->only_db == 0;
 }
 
 void import_write_command(struct import *im, const char *name, const struct arg *args,
@@ -97,31 +91,27 @@ static void take_alias(void *arg, struct arg alias)
 	}
 }
 
-static struct arg word_in(const struct buf *b)
-{
-	return (struct arg){ (const uint8_t *)b->data, (uint32_t)b->len };
-}
-
 void import_indexes_fact(struct import *im, const struct rdb_file *f)
 {
-	const struct arg name = word_in(&f->name), text = word_in(&f->text);
+	const struct arg name = word_of_buf(&f->name), text = word_of_buf(&f->text);
 	struct search_error error = { "" };
 
-	if (wants_indexes(im) && word_equals(name, word_of(RDB_AUX_INDEX)))
+	if (import_wants_db(im, INDEXED_DB) && word_equals(name, word_of(RDB_AUX_INDEX)))
 		hold_index(im, text, schema_load_portable(text, &error), error.text);
-	if (wants_indexes(im) && word_equals(name, word_of(RDB_AUX_ALIAS)))
+	if (import_wants_db(im, INDEXED_DB) && word_equals(name, word_of(RDB_AUX_ALIAS)))
 		take_alias(im, text);
 }
 
 void import_indexes_module(struct import *im, const struct rdb_file *f)
 {
-	if (!wants_indexes(im) && word_equals(word_in(&f->text), word_of(RDB_MODULE_INDEXES)))
+	if (!import_wants_db(im, INDEXED_DB) &&
+	    word_equals(word_of_buf(&f->text), word_of(RDB_MODULE_INDEXES)))
 		return;
 	const char *why =
 		rdb_file_indexes(f, &(struct rdb_index_visitor){ take_index, take_alias, im });
 
 	if (why != NULL)
-		lose(im, "auxiliary data of the module", word_in(&f->text), why);
+		lose(im, "auxiliary data of the module", word_of_buf(&f->text), why);
 }
 
 /* Sends what was written. Returns false with the reason if the reply is an error. */
@@ -151,7 +141,7 @@ static void create_index(struct import *im, const struct import_index *index)
 	if (!is_created)
 		lose(im, "search index", s->name, error.text);
 	im->indexes += is_created;
-	for (struct arg rest = word_in(&index->aliases); document_next(&rest, &alias);) {
+	for (struct arg rest = word_of_buf(&index->aliases); document_next(&rest, &alias);) {
 		const struct arg args[] = { alias.name, s->name };
 
 		if (!is_created)
@@ -168,7 +158,7 @@ void import_indexes_create(struct import *im)
 
 	for (const struct import_index *index = im->held_indexes; index; index = index->next) {
 		import_strings_flush(im);
-		if (!im->server->failure[0] && import_select(im, 0, &why))
+		if (!im->server->failure[0] && import_select(im, INDEXED_DB, &why))
 			create_index(im, index);
 	}
 	import_indexes_discard(im);

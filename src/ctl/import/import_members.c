@@ -177,18 +177,6 @@ bool import_cluster_continue_search(struct import *im, struct primary_search *s)
 
 /* ---- changes of the primary ---- */
 
-static void look_at_primary(struct import *im)
-{
-	struct import_cluster *c = im->cluster;
-	const uint64_t evicted =
-		c->is_partitioned ? 0 : client_info(c->watch, "stats", "evicted_keys");
-
-	if (evicted > im->evicted_before) {
-		im->evicted += evicted - im->evicted_before;
-		im->evicted_before = evicted;
-	}
-}
-
 void import_cluster_tick(struct import *im)
 {
 	struct import_cluster *c = im->cluster;
@@ -210,7 +198,7 @@ void import_cluster_tick(struct import *im)
 		client_lose(im->server, "the primary has been replaced");
 	else if (c->has_failed_over)
 		client_lose(im->server, FAILED_OVER);
-	else if (c->watch && (c->is_partitioned ? c->has_begun : c->watched == c->used.node))
-		look_at_primary(im);
+	else if (c->watch && !c->is_partitioned && c->watched == c->used.node)
+		(void)import_count_evictions(im, c->watch);
 	c->looked_ms = clock_mono_ms();
 }

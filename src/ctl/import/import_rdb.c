@@ -104,8 +104,7 @@ static void import_whole(struct import *im, struct rdb_file *f)
 /* With --replace, an expired key would delete the one that the server has now. */
 static bool is_selected(struct import *im, const struct rdb_file *f)
 {
-	if ((im->only_db != IMPORT_DB_ALL && (uint64_t)im->only_db != f->db) ||
-	    !selection_has(f->name.data, f->name.len))
+	if (!import_wants_db(im, f->db) || !selection_has(f->name.data, f->name.len))
 		return false;
 	const bool has_expired = f->has_expiry && f->expire_ms <= clock_real_ms();
 

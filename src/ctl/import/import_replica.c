@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <sys/socket.h>
 #include <sysexits.h>
+#include <unistd.h>
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/ipc/control.h"
@@ -41,8 +42,7 @@ static void send_report(const struct import *im)
 {
 	report.lag_bytes = im->lag > 0 ? (uint64_t)im->lag : 0;
 	report.skipped = im->losses.count;
-	while (send(FOLLOWER_FD, &report, sizeof(report), MSG_NOSIGNAL) < 0 && errno == EINTR)
-		;
+	(void)TEMP_FAILURE_RETRY(send(FOLLOWER_FD, &report, sizeof(report), MSG_NOSIGNAL));
 }
 
 void import_replica_report(const struct import *im, enum follower_state state, uint64_t offset)
@@ -76,8 +76,7 @@ bool import_replica_may_flush(const struct import *im)
 		return true;
 	report.state = FOLLOWER_LOADING;
 	send_report(im);
-	while (recv(FOLLOWER_FD, &answer, 1, 0) < 0 && errno == EINTR)
-		;
+	(void)TEMP_FAILURE_RETRY(recv(FOLLOWER_FD, &answer, 1, 0));
 	/* Every proxy answers this between two commands, so none is still reading the old data for
 	 * a client that it admitted before LOADING. */
 	return answer == 1 && client_call(im->server, "CLIENT LIST TYPE master");

@@ -48,6 +48,18 @@ void import_warn_partial(struct import *im)
 	      stderr);
 }
 
+uint64_t import_count_evictions(struct import *im, struct client *primary)
+{
+	const uint64_t evicted =
+		primary->router.arg ? 0 : client_info(primary, "stats", "evicted_keys");
+
+	if (evicted > im->evicted_before) {
+		im->evicted += evicted - im->evicted_before;
+		im->evicted_before = evicted;
+	}
+	return im->evicted;
+}
+
 /* ---- progress ---- */
 
 void import_progress(struct import *im)

@@ -103,7 +103,7 @@ static bool connect_server(struct import *im)
 
 bool import_select(struct import *im, uint64_t db, const char **ret_why)
 {
-	if (im->only_db != IMPORT_DB_ALL && (uint64_t)im->only_db != db)
+	if (!import_wants_db(im, db))
 		return false;
 	if (db >= im->databases) {
 		*ret_why = "the server has no such database";
@@ -123,7 +123,7 @@ bool import_flush(struct import *im)
 	char select[32];
 
 	/* FLUSHDB is sent only after SELECT has succeeded. */
-	snprintf(select, sizeof(select), "SELECT %" PRId64, im->only_db);
+	snprintf(select, sizeof(select), "SELECT %" PRIu64, im->only_db);
 	im->selected_db = IMPORT_DB_NONE;
 	if (!is_all && is_refused(client_call(im->server, select)))
 		return import_fail(im, EX_UNAVAILABLE, "the server rejected %s", select);
@@ -162,25 +162,13 @@ static bool has_keys(struct import *im)
 	char text[32] = "keys=";
 
 	if (im->only_db != IMPORT_DB_ALL)
-		snprintf(text, sizeof(text), "db%" PRId64 ":keys=", im->only_db);
+		snprintf(text, sizeof(text), "db%" PRIu64 ":keys=", im->only_db);
 	return says(im, "INFO keyspace", text);
 }
 
 bool import_has_data(struct import *im)
 {
 	return has_keys(im) || (im->keeps_libraries && im->only_db == IMPORT_DB_ALL);
-}
-
-uint64_t import_count_evictions(struct import *im)
-{
-	const uint64_t evicted =
-		im->server->router.arg ? 0 : client_info(im->server, "stats", "evicted_keys");
-
-	if (evicted > im->evicted_before) {
-		im->evicted += evicted - im->evicted_before;
-		im->evicted_before = evicted;
-	}
-	return im->evicted;
 }
 
 /* Lets this connection write to reserved databases. The command has that effect although a server
@@ -247,8 +235,7 @@ static bool require_empty(struct import *im)
  * clients have written just before they were shut out. */
 bool import_begin_commands(struct import *im)
 {
-	const uint64_t dbs =
-		im->only_db == IMPORT_DB_ALL ? UINT64_MAX : import_db_bit((uint64_t)im->only_db);
+	const uint64_t dbs = im->only_db == IMPORT_DB_ALL ? UINT64_MAX : import_db_bit(im->only_db);
 
 	if (im->selects)
 		return import_fail(im, EX_DATAERR,

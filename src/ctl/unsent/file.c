@@ -4,7 +4,6 @@
  */
 #include <errno.h>
 #include <inttypes.h>
-#include <strings.h>
 #include <sys/mman.h>
 #include <time.h>
 
@@ -14,6 +13,7 @@
 #include "bulkhead/ipc/unsent.h"
 #include "bulkhead/rdb/rdb.h"
 #include "bulkhead/resp/writer.h"
+#include "bulkhead/search/schema/arguments.h"
 #include "unsent/unsent-local.h"
 
 enum { USES_SHOWN_MAX = 20, NAME_SHOWN_MAX = 200 };
@@ -87,11 +87,6 @@ static uint32_t read_command(struct unsent_file *f, size_t *at)
 	return argc > 0 ? (uint32_t)argc : 0;
 }
 
-static bool is_word(struct arg word, const char *text)
-{
-	return word.len == strlen(text) && strncasecmp((const char *)word.ptr, text, word.len) == 0;
-}
-
 /* Leaves *ret alone unless the word is the prefix and a number. */
 static bool read_number(struct arg word, const char *prefix, uint64_t *ret)
 {
@@ -107,7 +102,7 @@ static void add_uses(struct unsent_file *f, uint32_t argc, const struct arg *arg
 	const struct command *cmd = command_find(argc, argv, &is_unknown);
 	struct unsent_use use = { .command = argv[0], .db = db };
 
-	use.restores_collection = argc > 3 && is_word(argv[0], "RESTORE") &&
+	use.restores_collection = argc > 3 && word_is(argv[0], "RESTORE") &&
 				  rdb_payload_is_collection(argv[3].ptr, argv[3].len);
 	buf_reserve(&f->keys, argc * sizeof(struct key_ref));
 	struct key_ref *keys = (void *)f->keys.data;
@@ -140,8 +135,8 @@ static bool read_unit(struct unsent_file *f, struct unsent_transaction *t)
 
 		if (argc == 0)
 			return false;
-		if (is_word(argv[0], "MULTI") || is_word(argv[0], "EXEC")) {
-			if (is_open != is_word(argv[0], "EXEC"))
+		if (word_is(argv[0], "MULTI") || word_is(argv[0], "EXEC")) {
+			if (is_open != word_is(argv[0], "EXEC"))
 				return false;
 			is_open = !is_open;
 			if (is_open)
@@ -149,9 +144,9 @@ static bool read_unit(struct unsent_file *f, struct unsent_transaction *t)
 			continue;
 		}
 		t->commands.len = (size_t)(f->mapped.ptr + at - t->commands.ptr);
-		if (argc == 2 && is_word(argv[0], "ECHO"))
+		if (argc == 2 && word_is(argv[0], "ECHO"))
 			(void)read_number(argv[1], UNSENT_TIME_PREFIX, &t->time_ms);
-		else if (!is_word(argv[0], "SELECT"))
+		else if (!word_is(argv[0], "SELECT"))
 			add_uses(f, argc, argv, db);
 		else if (argc != 2 || !read_number(argv[1], "", &db))
 			return false;
@@ -189,11 +184,6 @@ static void put_time(struct buf *line, uint64_t ms)
 		buf_append_str(line, "(time not known)");
 }
 
-static bool is_same_word(struct arg a, struct arg b)
-{
-	return a.len == b.len && (a.len == 0 || memcmp(a.ptr, b.ptr, a.len) == 0);
-}
-
 static void put_use(struct buf *line, const struct unsent_use *use)
 {
 	for (uint32_t i = 0; i < use->command.len && i < NAME_SHOWN_MAX; i++) {
@@ -218,8 +208,8 @@ void unsent_transaction_print(const struct unsent_transaction *t, const char *re
 
 	put_time(&line, t->time_ms);
 	for (const struct unsent_use *use = t->use; use < t->use + t->uses; use++) {
-		if (use > t->use && use->db == use[-1].db && is_same_word(use->key, use[-1].key) &&
-		    is_same_word(use->command, use[-1].command))
+		if (use > t->use && use->db == use[-1].db && word_equals(use->key, use[-1].key) &&
+		    word_equals(use->command, use[-1].command))
 			continue;
 		if (++distinct > USES_SHOWN_MAX)
 			continue;

@@ -15,6 +15,7 @@
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/resp/writer.h"
+#include "bulkhead/search/schema/arguments.h"
 #include "login.h"
 #include "members.h"
 #include "unsent/unsent-local.h"
@@ -166,9 +167,7 @@ static int compare_keys(const void *a, const void *b)
 
 	if (x->db != y->db)
 		return x->db < y->db ? -1 : 1;
-	if (x->name.len != y->name.len)
-		return x->name.len < y->name.len ? -1 : 1;
-	return memcmp(x->name.ptr, y->name.ptr, x->name.len);
+	return word_compare(x->name, y->name);
 }
 
 /* Returns NULL for a command without a key. */

@@ -6,7 +6,6 @@
  * Invariant: a replay removes a transaction from its file only after the primary has run it.
  */
 #include <errno.h>
-#include <ftw.h>
 #include <inttypes.h>
 #include <signal.h>
 #include <stdlib.h>
@@ -15,6 +14,7 @@
 
 #include "bulkhead/ipc/admin.h"
 #include "bulkhead/ipc/unsent.h"
+#include "bulkhead/log/names.h"
 #include "commands.h"
 #include "unsent/unsent-local.h"
 
@@ -303,22 +303,10 @@ static void replay_all(struct job *j)
 
 /* ---- discard ---- */
 
-static int remove_path(const char *path, const struct stat *st, int type, struct FTW *walk)
-{
-	(void)st;
-	(void)type;
-	(void)walk;
-	return remove(path);
-}
-
+/* Of a symbolic link, only the link goes. */
 static int remove_tree(int dir, const char *name)
 {
-	enum { OPEN_DIRECTORIES_MAX = 4 };
-	char path[PATH_MAX];
-
-	snprintf(path, sizeof(path), "/proc/self/fd/%d/%s", dir, name);
-	return nftw(path, remove_path, OPEN_DIRECTORIES_MAX, FTW_DEPTH | FTW_PHYS) == 0 ? 0
-											: -errno;
+	return unlinkat(dir, name, 0) == 0 ? 0 : log_remove_tree(dir, name);
 }
 
 /* Half a directory must not look like links. The server removes what a crash leaves here. */

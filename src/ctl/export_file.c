@@ -1,12 +1,46 @@
-#include "export_indexes.h"
+#include "export_file.h"
 
 #include <ctype.h>
+#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/param.h>
 
+#include "bulkhead/rdb/file.h"
 #include "bulkhead/rdb/indexes.h"
 #include "bulkhead/search/schema/portable.h"
+
+struct reader {
+	FILE *file;
+	struct input in;
+	struct rdb_file rdb;
+};
+
+static size_t fill(void *file, void *to, size_t n)
+{
+	return fread(to, 1, n, file);
+}
+
+/* A longer value than `value_max` is not held in memory. Returns false with errno on failure. */
+static bool reader_open(struct reader *r, const char *path, uint64_t value_max)
+{
+	r->file = fopen(path, "re");
+	if (r->file == NULL)
+		return false;
+	input_init(&r->in, fill, r->file);
+	rdb_file_init(&r->rdb, &r->in);
+	r->rdb.whole_max = r->rdb.value_max = value_max;
+	return true;
+}
+
+static void reader_close(struct reader *r)
+{
+	rdb_file_fini(&r->rdb);
+	input_fini(&r->in);
+	fclose(r->file);
+}
+
+/* ---- search indexes ---- */
 
 static bool has_index(const struct export_head *head)
 {
@@ -58,8 +92,7 @@ static void print_command(const char *name, const struct arg *args, uint32_t cou
 
 static bool print_field(const struct rdb_file *f, struct schema **index)
 {
-	const struct arg name = { (const uint8_t *)f->name.data, (uint32_t)f->name.len };
-	const struct arg text = { (const uint8_t *)f->text.data, (uint32_t)f->text.len };
+	const struct arg name = word_of_buf(&f->name), text = word_of_buf(&f->text);
 	struct search_error error;
 
 	if (word_equals(name, word_of(RDB_AUX_INDEX))) {
@@ -73,31 +106,50 @@ static bool print_field(const struct rdb_file *f, struct schema **index)
 	return true;
 }
 
-static size_t fill(void *file, void *to, size_t n)
-{
-	return fread(to, 1, n, file);
-}
-
 bool export_print_indexes(const char *path)
 {
-	FILE *file = fopen(path, "re");
 	struct schema *index = NULL;
-	struct input in;
-	struct rdb_file f;
+	struct reader r;
 
-	if (file == NULL)
+	if (!reader_open(&r, path, SCHEMA_BYTES_MAX)) /* the first item after them is not needed */
 		return false;
-	input_init(&in, fill, file);
-	rdb_file_init(&f, &in);
-	f.whole_max = f.value_max = SCHEMA_BYTES_MAX; /* the first item after them is not needed */
-	bool is_good = rdb_file_open(&f);
+	bool is_good = rdb_file_open(&r.rdb);
 
-	while (is_good && rdb_file_next(&f) == RDB_ITEM_AUX)
-		is_good = print_field(&f, &index);
-	is_good = is_good && !ferror(file) && fflush(stdout) == 0;
+	while (is_good && rdb_file_next(&r.rdb) == RDB_ITEM_AUX)
+		is_good = print_field(&r.rdb, &index);
+	is_good = is_good && !ferror(r.file) && fflush(stdout) == 0;
 	schema_release(index);
-	rdb_file_fini(&f);
-	input_fini(&in);
-	fclose(file);
+	reader_close(&r);
 	return is_good;
+}
+
+/* ---- the file that an export would replace ---- */
+
+static enum export_content inspect(struct rdb_file *f)
+{
+	enum rdb_item item;
+	uint8_t first;
+
+	if (!input_peek(f->in, &first))
+		return EXPORT_CONTENT_NONE;
+	if (!rdb_file_open(f))
+		return EXPORT_CONTENT_FOREIGN;
+	do
+		item = rdb_file_next(f);
+	while (item == RDB_ITEM_AUX);
+	return item == RDB_ITEM_END ? EXPORT_CONTENT_NONE : EXPORT_CONTENT_DATA;
+}
+
+enum export_content export_inspect(const char *path)
+{
+	enum { VALUE_BYTES_MAX = 1 << 20 };
+	struct reader r;
+
+	if (!reader_open(&r, path, VALUE_BYTES_MAX))
+		return errno == ENOENT || errno == ENOTDIR ? EXPORT_CONTENT_NONE
+							   : EXPORT_CONTENT_FOREIGN;
+	const enum export_content content = inspect(&r.rdb);
+
+	reader_close(&r);
+	return content;
 }

@@ -1,5 +1,6 @@
-#ifndef BULKHEAD_CTL_EXPORT_INDEXES_H
-#define BULKHEAD_CTL_EXPORT_INDEXES_H
+/* What `bulkheadctl export` reads in an RDB file: its search indexes, and whether it has data. */
+#ifndef BULKHEAD_CTL_EXPORT_FILE_H
+#define BULKHEAD_CTL_EXPORT_FILE_H
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -17,5 +18,14 @@ void export_warn_of_indexes(struct export_head *head, const char *bytes, size_t 
 /* Prints the search indexes and aliases of an exported file as commands for redis-cli, one a line.
  * Returns false if it cannot read or print them. */
 bool export_print_indexes(const char *path);
+
+enum export_content {
+	EXPORT_CONTENT_NONE,    /* no file, no bytes, or an RDB file without keys and libraries */
+	EXPORT_CONTENT_DATA,    /* any other RDB file, even a corrupt one */
+	EXPORT_CONTENT_FOREIGN, /* no RDB file, or one that cannot be opened */
+};
+
+/* Tells what is lost if the file is replaced. Reads it up to its first key. */
+enum export_content export_inspect(const char *path);
 
 #endif
