@@ -1,20 +1,18 @@
 /* What the files of bulkhead-archiver share.
  *
- *   main.c       orders
+ *   main.c       orders, and trying the archive for bulkheadd --check
  *   archiver.c   its loop
  *   join.c       which history of the archive this server's log continues
  *   logs.c       copying logs, and writing the manifest
  *   checkpoints.c   copying checkpoints
  *   prune.c      finding what nobody needs any more; garbage.c deleting it
  *   notes.c      what the server's directory remembers of the archive
- *   probe.c      trying the archive for bulkheadd --check
  *   restore.c    the way back: a server's directory from an archive
- *   ancestry.c   whether the latest history hides the data of an earlier one
  *   download.c   fetching its files; progress.c what an interrupted restore has fetched
  *   cut.c        how much of the logs counts there
  *
  *   manifest.c   what there is; tail.c the log's files; place.c, directory.c, s3.c where it lies
- *   object.c     compression; moment.c the times that an operator gives
+ *   object.c     names and compression; moment.c the times that an operator gives
  */
 #ifndef BULKHEAD_LIBEXEC_ARCHIVE_ARCHIVE_LOCAL_H
 #define BULKHEAD_LIBEXEC_ARCHIVE_ARCHIVE_LOCAL_H
@@ -30,12 +28,6 @@
 #include "tail.h"
 
 #define MANIFEST_NAME "manifest"
-enum { OBJECT_NAME_MAX = 96 };
-
-/* The object of a session's log that begins at this position; the next one begins where it ends. */
-void name_log(char name[OBJECT_NAME_MAX], const char *session, unsigned shard, uint64_t at);
-/* Piece number n of a checkpoint: PIECE_BYTES, or what is left. */
-void name_checkpoint(char name[OBJECT_NAME_MAX], const struct archived_checkpoint *c, uint64_t n);
 
 /* ---- the archiver --------------------------------------------------------------------------- */
 
@@ -174,10 +166,6 @@ int notes_begin_session(struct archiver *a);
 int notes_begin_checkpoint(struct archiver *a, const struct archived_checkpoint *c);
 
 _Noreturn void archiver_run(struct archiver *a);
-
-/* probe.c */
-/* Does what an archiver needs to do, and leaves nothing behind. Ends the process if that fails. */
-void archive_probe(struct place *p);
 
 /* ---- the way back --------------------------------------------------------------------------- */
 

@@ -4,7 +4,6 @@ noinst_LIBRARIES += src/libexec/archive/libarchiver.a
 ARCHIVER_LIBS = src/libexec/archive/libarchiver.a src/mesh/libmesh.a $(LOG_LIBS) $(TLS_LIBS) \
 	$(CURL_LIBS) $(JANSSON_LIBS) $(ZSTD_LIBS) -lpthread
 src_libexec_archive_libarchiver_a_SOURCES = \
-	src/libexec/archive/ancestry.c \
 	src/libexec/archive/archiver.c \
 	src/libexec/archive/aws_credentials.c \
 	src/libexec/archive/aws_keys.c \
@@ -20,11 +19,9 @@ src_libexec_archive_libarchiver_a_SOURCES = \
 	src/libexec/archive/logs.c \
 	src/libexec/archive/manifest.c \
 	src/libexec/archive/moment.c \
-	src/libexec/archive/names.c \
 	src/libexec/archive/notes.c \
 	src/libexec/archive/object.c \
 	src/libexec/archive/place.c \
-	src/libexec/archive/probe.c \
 	src/libexec/archive/progress.c \
 	src/libexec/archive/prune.c \
 	src/libexec/archive/restore.c \

@@ -5,7 +5,9 @@
  * reading and nothing else of the server's, shares no memory with it, and holds no lock: whatever
  * it does or does not do, no request waits. `bulkheadctl restore` is the other way.
  */
+#include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <limits.h>
 #include <signal.h>
 #include <stdio.h>
@@ -21,6 +23,7 @@
 #include "bulkhead/base/logfile.h"
 #include "bulkhead/base/num.h"
 #include "bulkhead/base/panic.h"
+#include "bulkhead/base/rand.h"
 #include "bulkhead/base/url.h"
 #include "bulkhead/ipc/service.h"
 #include "bulkhead/log/names.h"
@@ -66,8 +69,8 @@ struct options {
 	bool is_staged, is_empty; /* for bulkheadctl cluster restore */
 	bool is_trial, is_probe;  /* for bulkheadctl verify-backup, and for bulkheadd --check */
 	struct place_options place;
-	const char *dir, *time, *history, *jobs, *retries, *interval, *keep, *compression;
-	const char *switched, *rewritten;
+	const char *dir, *time, *jobs, *retries, *compression;
+	uint64_t history, interval_s, keep_s, switched_ms, rewritten_ms;
 };
 
 static _Noreturn void die_usage(void)
@@ -86,17 +89,18 @@ static void parse(struct options *o, int argc, char **argv)
 		{ "endpoint", .text = &o->place.endpoint },
 		{ "region", .text = &o->place.region },
 		{ "credentials", .text = &o->place.credentials },
-		{ "history", .text = &o->history },
+		{ "history", .number = &o->history, .max = UINT64_MAX },
 		{ "jobs", .text = &o->jobs },
 		{ "retries", .text = &o->retries },
 		{ "list", .flag = &o->is_list },
 		{ "empty", .flag = &o->is_empty },
 		{ "accept-data-loss", .flag = &o->accepts_loss },
 		{ "help", .flag = &wants_help },
-		{ "interval", .text = &o->interval }, /* the supervisor's, in seconds */
-		{ "keep", .text = &o->keep },         /* likewise */
-		{ "switched", .text = &o->switched }, /* struct archiver */
-		{ "rewritten", .text = &o->rewritten },
+		/* Only the supervisor gives these; see struct archiver. */
+		{ "interval", .number = &o->interval_s, .max = UINT64_MAX },
+		{ "keep", .number = &o->keep_s, .max = UINT64_MAX },
+		{ "switched", .number = &o->switched_ms, .max = UINT64_MAX },
+		{ "rewritten", .number = &o->rewritten_ms, .max = UINT64_MAX },
 		{ "compression", .text = &o->compression },
 		{ 0 },
 	};
@@ -132,15 +136,6 @@ static struct moment parse_time(const char *text)
 		exit(EX_USAGE);
 	}
 	return moment;
-}
-
-static uint64_t parse_number(const char *text)
-{
-	uint64_t n = 0;
-
-	if (text && !num_parse_u64(text, strlen(text), &n))
-		die_usage();
-	return n;
 }
 
 static unsigned parse_count(const char *name, const char *text, unsigned min, unsigned max)
@@ -180,7 +175,7 @@ static void run_restore(const struct options *o)
 	const struct moment time = parse_time(o->time);
 	struct restore_request r = {
 		.dir = o->dir,
-		.history = parse_number(o->history),
+		.history = o->history,
 		.time_ms = time.last_ms,
 		.earliest_ms = time.first_ms,
 		.is_trial = o->is_trial,
@@ -198,11 +193,41 @@ static void run_restore(const struct options *o)
 		restore(&r);
 }
 
+/* The manifest is only read, because a running server may be writing to the same archive. */
+static void probe_manifest(struct place *p)
+{
+	struct buf text = { 0 };
+	struct manifest m = { 0 };
+	int err = place_get(p, MANIFEST_NAME, &text, NULL);
+	const char *why = err == 0 ? manifest_read(&m, text.data, text.len) : NULL;
+
+	if (err != 0 && err != -ENOENT)
+		fatal(EX_CONFIG, "archive: %s", place_why(p));
+	if (why)
+		fatal(EX_CONFIG, "the archive's manifest %s", why);
+	manifest_fini(&m);
+	buf_free(&text);
+}
+
+/* Does what an archiver needs to do, and leaves nothing behind. Ends the process if that fails. */
 static void run_probe(const struct options *o)
 {
 	struct place *p = place_open(&o->place);
+	struct buf written = { 0 }, read = { 0 };
+	char name[OBJECT_NAME_MAX];
+	uint64_t random;
 
-	archive_probe(p);
+	probe_manifest(p);
+	rand_bytes(&random, sizeof(random));
+	snprintf(name, sizeof(name), "check-%016" PRIx64, random);
+	buf_append_str(&written, "Written by bulkheadd --check; it can be deleted.\n");
+	if (place_put(p, name, &written, NULL) != 0 || place_get(p, name, &read, NULL) != 0 ||
+	    place_remove(p, name) != 0)
+		fatal(EX_CONFIG, "archive: %s", place_why(p));
+	if (read.len != written.len || memcmp(read.data, written.data, read.len) != 0)
+		fatal(EX_CONFIG, "archive: the store returns other data than it was given");
+	buf_free(&written);
+	buf_free(&read);
 	place_close(p);
 }
 
@@ -211,10 +236,10 @@ static _Noreturn void archive(const struct options *o)
 	static struct archiver a;
 
 	a.member.written_until_ms = UINT64_MAX;
-	a.interval_ms = parse_number(o->interval) * 1000;
-	a.keep_ms = parse_number(o->keep) * 1000;
-	a.switched_ms = parse_number(o->switched);
-	a.rewritten_ms = parse_number(o->rewritten);
+	a.interval_ms = o->interval_s * 1000;
+	a.keep_ms = o->keep_s * 1000;
+	a.switched_ms = o->switched_ms;
+	a.rewritten_ms = o->rewritten_ms;
 	a.compresses = o->compression && strcmp(o->compression, "zstd") == 0;
 	a.dir_fd = open(o->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	if (a.dir_fd < 0)

@@ -4,9 +4,17 @@
 #ifndef BULKHEAD_LIBEXEC_ARCHIVE_OBJECT_H
 #define BULKHEAD_LIBEXEC_ARCHIVE_OBJECT_H
 
+#include "manifest.h"
 #include "place.h"
 
 enum { PIECE_BYTES = 16 << 20 }; /* of a log or checkpoint in one object, and in memory */
+
+enum { OBJECT_NAME_MAX = 96 };
+
+/* The object of a session's log that begins at this position; the next one begins where it ends. */
+void name_log(char name[OBJECT_NAME_MAX], const char *session, unsigned shard, uint64_t at);
+/* Piece number n of a checkpoint: PIECE_BYTES, or what is left. */
+void name_checkpoint(char name[OBJECT_NAME_MAX], const struct archived_checkpoint *c, uint64_t n);
 
 /* The same data always gives the same object, so that a request can be repeated. */
 int object_put(struct place *p, const char *name, const struct buf *data);

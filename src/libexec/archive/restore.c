@@ -15,7 +15,6 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "ancestry.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/admin.h"
@@ -124,10 +123,63 @@ static void warn_of_newer(const struct manifest *m, const struct history *chosen
 			 m->histories);
 }
 
+static bool has_write_before(const struct restore_request *r, const struct archived_log *log,
+			     uint64_t time_ms)
+{
+	char name[OBJECT_NAME_MAX];
+	struct buf data = { 0 };
+	struct wal_view frame;
+	bool has_write = false, is_membership = false;
+
+	name_log(name, log->session, log->shard, 0);
+	if (download_object(r->place, name, r->retries, &data) != 0)
+		fatal(EX_UNAVAILABLE, "%s", place_why(r->place));
+	object_unpack(name, &data);
+	for (uint64_t at = 0; !has_write && at < data.len &&
+			      wal_frame_read(data.data + at, data.len - at, at, &frame);
+	     at += frame.bytes) {
+		const uint64_t written_ms = restore_inspect_frame(&frame, &is_membership);
+
+		has_write = written_ms != 0 && written_ms <= time_ms;
+	}
+	buf_free(&data);
+	return has_write;
+}
+
+/* If `chosen` was begun by a server without data, returns the latest earlier history that could
+ * serve the request too. Otherwise returns NULL.
+ *
+ * After the loss of a disk, the replacement server often starts before anyone has restored it. It
+ * begins a new history, which is then the latest, although all data is in the one before.
+ *
+ * Such a history has no checkpoint at its beginning. Neither has that of a small dataset that was
+ * restored, or copied from a member's peers. But their logs begin with writes from the time of the
+ * earlier history, and the log of a server that started empty does not. */
+static const struct history *find_hidden(const struct restore_request *request,
+					 const struct manifest *m, const struct history *chosen)
+{
+	const struct manifest before = { m->history, (size_t)(chosen - m->history) };
+	const struct history *earlier = manifest_choose(&before, request->time_ms);
+
+	if (!earlier || (request->time_ms != UINT64_MAX && earlier->reached_ms < request->time_ms))
+		return NULL;
+	for (unsigned i = 0; i < chosen->shards; i++) {
+		if (!chosen->begins_empty[i])
+			return NULL;
+	}
+	for (const struct archived_log *log = chosen->log; log < chosen->log + chosen->logs;
+	     log++) {
+		if (log->from == 0 && log->to > 0 &&
+		    has_write_before(request, log, MIN(earlier->reached_ms, chosen->begun_ms)))
+			return NULL;
+	}
+	return earlier;
+}
+
 /* verify-backup only warns, because it tests the backup of the server that is running now. */
 static void refuse_empty_start(const struct download *j, const struct manifest *m)
 {
-	const struct history *hidden = ancestry_find_hidden(j->request, m, j->history);
+	const struct history *hidden = find_hidden(j->request, m, j->history);
 	char why[256], begun[32], end[32];
 
 	if (!hidden)

@@ -77,23 +77,6 @@ static size_t on_write(char *data, size_t size, size_t n, void *arg)
 	return n;
 }
 
-static size_t on_header(char *data, size_t size, size_t n, void *arg)
-{
-	struct request *r = arg;
-	static const char name[] = "etag:";
-	size_t at = sizeof(name) - 1, end = n;
-
-	(void)size;
-	if (n <= at || strncasecmp(data, name, at) != 0)
-		return n;
-	while (at < end && isspace((unsigned char)data[at]))
-		at++;
-	while (end > at && isspace((unsigned char)data[end - 1]))
-		end--;
-	snprintf(r->etag, sizeof(r->etag), "%.*s", (int)(end - at), data + at);
-	return n;
-}
-
 /* ---- a request ------------------------------------------------------------------------------ */
 
 static void add_header(struct request *r, const char *name, const char *value)
@@ -138,7 +121,6 @@ static void set_request(struct request *r, const char *url)
 	curl_easy_setopt(c, CURLOPT_URL, url);
 	curl_easy_setopt(c, CURLOPT_HTTPHEADER, r->headers);
 	curl_easy_setopt(c, CURLOPT_WRITEDATA, r);
-	curl_easy_setopt(c, CURLOPT_HEADERDATA, r);
 }
 
 static int judge_status(struct request *r, long status)
@@ -175,6 +157,7 @@ static int perform_once(struct request *r)
 {
 	char url[URL_MAX], text[CURL_ERROR_SIZE] = "";
 	struct s3 *s3 = r->s3;
+	struct curl_header *etag;
 	CURLcode result;
 	int err;
 
@@ -184,6 +167,8 @@ static int perform_once(struct request *r)
 	result = curl_easy_perform(s3->curl);
 	curl_easy_setopt(s3->curl, CURLOPT_ERRORBUFFER, NULL);
 	curl_easy_getinfo(s3->curl, CURLINFO_RESPONSE_CODE, &r->status);
+	if (curl_easy_header(s3->curl, "ETag", 0, CURLH_HEADER, -1, &etag) == CURLHE_OK)
+		snprintf(r->etag, sizeof(r->etag), "%s", etag->value);
 	if (result == CURLE_OK) {
 		err = judge_status(r, r->status);
 	} else {
@@ -401,6 +386,5 @@ struct place *s3_open(const struct place_options *options)
 	s3->curl = http_open();
 	curl_easy_setopt(s3->curl, CURLOPT_AWS_SIGV4, s3->provider);
 	curl_easy_setopt(s3->curl, CURLOPT_WRITEFUNCTION, on_write);
-	curl_easy_setopt(s3->curl, CURLOPT_HEADERFUNCTION, on_header);
 	return &s3->place;
 }
