@@ -8,6 +8,7 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/effect/effect.h"
+#include "bulkhead/store/entry.h"
 #include "bulkhead/store/replicated.h"
 
 enum { RECORD_OVERHEAD = 32 }; /* about what an element takes in memory beyond its effect */
@@ -49,7 +50,8 @@ static bool pass_if_needed(void *arg, const struct stored_effect *stored)
 	return rd->fn(rd->arg, &r);
 }
 
-bool batch_scan_source(const struct source *s, struct copy *catalog, record_fn *fn, void *arg)
+/* Like copy_scan(), but passes only the effects that an RDB file's keys depend on. */
+static bool scan_source(const struct source *s, struct copy *catalog, record_fn *fn, void *arg)
 {
 	return copy_scan(catalog, s, pass_if_needed, &(struct reading){ .fn = fn, .arg = arg });
 }
@@ -58,7 +60,7 @@ static bool read_source(const struct source *s, record_fn *fn, void *arg)
 {
 	static struct copy unused;
 	copy_begin(&unused, COPY_OF_SCAN, source_bytes(s));
-	const bool is_complete = batch_scan_source(s, &unused, fn, arg);
+	const bool is_complete = scan_source(s, &unused, fn, arg);
 	copy_end(&unused);
 	return is_complete;
 }
@@ -120,8 +122,8 @@ bool batch_read(const struct batch *b, record_fn *fn, void *arg)
 
 /* ---- splitting ---- */
 
-/* The dominant lineage is found by Boyer and Moore's majority vote. */
-void batch_count(struct batch *b, const struct record *r)
+/* Adds a record to the weight. The dominant lineage is found by Boyer and Moore's majority vote. */
+static void batch_count(struct batch *b, const struct record *r)
 {
 	const uint64_t weight = r->stored.len + RECORD_OVERHEAD;
 	if (r->lineage == 0)
@@ -178,4 +180,36 @@ void split_fini(struct split *split)
 	for (unsigned i = 0; i < split->count; i++)
 		spool_fini(&split->parts[i].spool);
 	mem_free(split->parts);
+}
+
+/* ---- the survey ---- */
+
+/* The first pass over a shard's files, which stores no key. It weighs the shard and finds the
+ * renames. It also looks for field TTLs and idempotency records, because they decide the version
+ * that an RDB file states first. */
+
+static bool needs_newer_version(const struct effect *e)
+{
+	if (e->kind == EFFECT_HASH_SET || e->kind == EFFECT_HASH_TTL_SET)
+		return e->expire_ms != 0;
+	if (e->kind == EFFECT_IMAGE_SET)
+		return entry_encoding(&(struct entry){ .type_enc = (uint8_t)e->count }) ==
+		       ENCODING_LISTPACK_EX;
+	return e->kind == EFFECT_IDMP_SET;
+}
+
+static bool look(void *arg, const struct record *r)
+{
+	struct survey *s = arg;
+	s->may_need_newer_version |= needs_newer_version(r->stored.effect);
+	if (r->stored.effect->kind == EFFECT_KEY_MOVE)
+		lineage_join(r->stored.effect);
+	batch_count(&s->all, r);
+	return true;
+}
+
+void survey_shard(struct survey *s, const struct source *source, struct copy *catalog)
+{
+	*s = (struct survey){ .all.source = source };
+	(void)scan_source(source, catalog, look, s);
 }

@@ -4,9 +4,8 @@
  * its *lineage*, the names that renames connect, and on effects on whole databases or partitions.
  * A *batch* is a subsequence with all of these for some lineages, so it can be loaded alone.
  *
- *   survey.c      the batch of a whole shard
  *   lineage.c     which names belong together
- *   batch.c       reading and splitting a batch
+ *   batch.c       the batch of a whole shard; reading and splitting a batch
  *   batch_load.c  loading it, in memory or in temporary files
  *   keys.c        splitting by lineage until the batches fit
  *   slices.c      splitting one hash, set or sorted set by element
@@ -63,15 +62,20 @@ struct batch {
 /* Returns false to end the reading. */
 typedef bool record_fn(void *arg, const struct record *r);
 
-/* Like copy_scan(), but passes only the effects that an RDB file's keys depend on. */
-bool batch_scan_source(const struct source *s, struct copy *catalog, record_fn *fn, void *arg);
 /* Passes the batch's records to `fn` in order. Returns false if `fn` has ended that. */
 bool batch_read(const struct batch *b, record_fn *fn, void *arg);
-/* Adds a record to the batch's weight and lineages. */
-void batch_count(struct batch *b, const struct record *r);
 /* Creates split->parts from the other members, in one pass. `whole` must outlive them. */
 void split_init(struct split *split);
 void split_fini(struct split *split);
+
+struct survey {
+	struct batch all;
+	/* The files give a field a TTL or a stream idempotency records, even if only for a time. */
+	bool may_need_newer_version;
+};
+
+/* Also loads the shard's libraries into `catalog`. Survey all shards before using any batch. */
+void survey_shard(struct survey *s, const struct source *source, struct copy *catalog);
 
 /* ---- batch_load.c ---- */
 
@@ -87,17 +91,6 @@ const struct shard *batch_load(const struct batch *b, batch_apply_fn *apply);
 /* The same in temporary files; never NULL. */
 const struct shard *batch_load_paged(const struct batch *b, batch_apply_fn *apply);
 void batch_unload(void);
-
-/* ---- survey.c ---- */
-
-struct survey {
-	struct batch all;
-	/* The files give a field a TTL or a stream idempotency records, even if only for a time. */
-	bool may_need_newer_version;
-};
-
-/* Also loads the shard's libraries into `catalog`. Survey all shards before using any batch. */
-void survey_shard(struct survey *s, const struct source *source, struct copy *catalog);
 
 /* ---- keys.c, slices.c ---- */
 

@@ -74,6 +74,14 @@ void copy_begin_paged(struct copy *c, unsigned shard)
 	c->is_paged = true;
 }
 
+void copy_begin_large(struct copy *c, unsigned shard, uint64_t file_bytes)
+{
+	if (temp_is_on_disk())
+		copy_begin_paged(c, shard);
+	else
+		copy_begin(c, shard, file_bytes);
+}
+
 struct loading {
 	struct copy *copy;
 	unsigned first, last;

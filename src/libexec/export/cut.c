@@ -16,7 +16,6 @@
 #include "bulkhead/store/keyspace.h"
 #include "bulkhead/store/tx.h"
 #include "export-local.h"
-#include "temp.h"
 
 /* Every shard has its first file before one of them gets a frame. */
 static void refuse_lost(const struct source *sources, unsigned n, uint64_t longest)
@@ -59,10 +58,7 @@ static void redo(struct source *s, unsigned shards, const struct escrow *e, uint
 	struct escrow_part part;
 	const void *commands;
 	size_t at = 0;
-	if (temp_is_on_disk())
-		copy_begin_paged(&r.copy, s->shard);
-	else
-		copy_begin(&r.copy, s->shard, source_bytes(s) + e->parts.len);
+	copy_begin_large(&r.copy, s->shard, source_bytes(s) + e->parts.len);
 	copy_add(&r.copy, s, 0, BH_PARTITIONS - 1);
 	sh->sink = &r.sink;
 	struct replica *replica = start_replica(sh, shards);

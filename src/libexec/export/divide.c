@@ -28,15 +28,12 @@
 
 enum { STEP_BYTES = 256 << 10, FIRST_FILE = 1 };
 
-static bool is_paged;
-
 void divide_limit_memory(const char *dir, uint64_t file_bytes, uint64_t memory)
 {
 	if (file_bytes * MEMORY_PER_BYTE <= memory)
 		return;
 	temp_open(dir, file_bytes * MEMORY_PER_BYTE, UINT64_MAX);
-	is_paged = temp_is_on_disk();
-	if (is_paged)
+	if (temp_is_on_disk())
 		temp_heap_install(memory);
 	else
 		log_warn(
@@ -50,10 +47,7 @@ static void load(struct copy *c, const struct source *sources, unsigned n, unsig
 	uint64_t bytes = 0;
 	for (unsigned i = 0; i < n; i++)
 		bytes += source_bytes(&sources[i]);
-	if (is_paged)
-		copy_begin_paged(c, shard);
-	else
-		copy_begin(c, shard, bytes);
+	copy_begin_large(c, shard, bytes);
 	for (unsigned i = overlap.first; i <= overlap.last; i++) {
 		const struct partition_range share = split_share(i, n, shard, shards);
 		copy_add(c, &sources[i], share.first, share.end - 1);

@@ -5,7 +5,6 @@
  *   sources.c  the files of one shard
  *   cut.c      how much of the logs of a stopped server counts
  *   copy.c     a part of a shard's data, loaded from its files
- *   survey.c   a first pass over a shard's files
  *   batch.h    a shard's keys, written in bounded memory
  *   temp.h     temporary files for what does not fit into memory
  *   output.c   the RDB file, and what stands around it
@@ -83,6 +82,8 @@ struct copy {
 void copy_begin(struct copy *c, unsigned shard, uint64_t file_bytes);
 /* The same in temporary files, which the kernel pages in and out. One at a time. */
 void copy_begin_paged(struct copy *c, unsigned shard);
+/* The second if the temporary files are on a disk, and otherwise the first. */
+void copy_begin_large(struct copy *c, unsigned shard, uint64_t file_bytes);
 /* The same in the caller's memory, which is empty; c->space is the size of its arena. */
 void copy_format(struct copy *c, unsigned shard, struct shardpage *page, void *memory);
 /* Loads partitions `first` to `last` of the source, which are not there yet, and its libraries in
@@ -126,12 +127,6 @@ void output_end(struct output *o);
  * that name which this server did not write is renamed, not replaced. */
 int file_begin(int dir_fd, const char *dir, const char *name, bool is_snapshot);
 void file_end(const char *name);
-
-/* ---- incomplete.c ---- */
-
-/* These end the process if the member table, or a loaded shard, shows that data is missing. */
-void incomplete_check_directory(const char *dir);
-void incomplete_check_shard(const struct shard *sh);
 
 /* ---- divide.c ---- */
 

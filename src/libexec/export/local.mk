@@ -10,7 +10,6 @@ src_bulkhead_export_SOURCES = \
 	src/libexec/export/cut.c \
 	src/libexec/export/divide.c \
 	src/libexec/export/file.c \
-	src/libexec/export/incomplete.c \
 	src/libexec/export/keys.c \
 	src/libexec/export/lineage.c \
 	src/libexec/export/main.c \
@@ -20,7 +19,6 @@ src_bulkhead_export_SOURCES = \
 	src/libexec/export/slices.c \
 	src/libexec/export/sources.c \
 	src/libexec/export/spool.c \
-	src/libexec/export/survey.c \
 	src/libexec/export/temp.c \
 	src/libexec/export/temp_heap.c \
 	src/libexec/export/unsent.c \

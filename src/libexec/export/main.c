@@ -52,9 +52,11 @@
 #include "bulkhead/log/names.h"
 #include "bulkhead/log/newer.h"
 #include "bulkhead/log/rule.h"
+#include "bulkhead/mesh/table_file.h"
 #include "bulkhead/rdb/indexes.h"
 #include "bulkhead/rdb/rdb.h"
 #include "bulkhead/sandbox/sandbox.h"
+#include "bulkhead/store/arena.h"
 #include "bulkhead/store/keyspace.h"
 #include "bulkhead/store/vector.h"
 #include "batch.h"
@@ -64,6 +66,7 @@
 
 enum { MARK_BYTES = 40 };
 #define MEMORY_DEFAULT (1ull << 30)
+#define ADVICE "Let it catch up with its peers, or export another member"
 
 struct export
 {
@@ -128,9 +131,8 @@ static void take_order(struct export *x)
 	if (x->snapshots == 0 && io_write_all(EXPORT_ORDERS_FD, &ready, 1) != 0)
 		exit(EX_IOERR); /* nobody wants it any more */
 	while (got < sizeof(order)) {
-		ssize_t n = read(EXPORT_ORDERS_FD, (char *)&order + got, sizeof(order) - got);
-		if (n < 0 && errno == EINTR)
-			continue;
+		const ssize_t n = TEMP_FAILURE_RETRY(
+			read(EXPORT_ORDERS_FD, (char *)&order + got, sizeof(order) - got));
 		if (n <= 0)
 			exit(EX_IOERR);
 		got += (size_t)n;
@@ -197,6 +199,23 @@ static void refuse_incomplete(const struct export *x)
 		      x->dir);
 }
 
+/* A member can be without partitions while it copies them from a peer. An export of its files
+ * would look like a good backup, so it fails instead. */
+static void refuse_lacking_member(const char *dir)
+{
+	static struct member_table table;
+	if (!membership_read(dir, &table))
+		return;
+	if (table.data_state != DATA_WHOLE)
+		fatal(EX_DATAERR,
+		      "this node lacks data: it is in the middle of a state sync. " ADVICE);
+	partset_join(&table.dropped, &table.lost);
+	if (!partset_is_empty(&table.dropped))
+		fatal(EX_DATAERR,
+		      "this node lacks data: it awaits a copy of %u of its partitions. " ADVICE,
+		      partset_count(&table.dropped));
+}
+
 static void open_sources(struct export *x)
 {
 	open_dir(x);
@@ -216,7 +235,7 @@ static void open_sources(struct export *x)
 				   : log_open_name(x->dir_fd, LOG_DIR "/" ESCROW_NAME, O_RDONLY);
 	if (x->new_shards == 0) {
 		refuse_incomplete(x);
-		incomplete_check_directory(x->dir);
+		refuse_lacking_member(x->dir);
 		shut_in(x);
 	} else {
 		divide_limit_memory(x->dir, file_bytes(x), x->memory);
@@ -260,16 +279,12 @@ static void survey_shards(struct export *x)
 	for (unsigned i = x->flags & EXPORT_ONLY_LIBRARIES ? 1 : x->shards; i-- > 0;) {
 		copy_begin(&x->catalog, COPY_OF_CATALOG, source_bytes(&x->sources[i]));
 		survey_shard(&x->surveys[i], &x->sources[i], &x->catalog);
-		if (!x->is_verifying)
-			incomplete_check_shard(&x->catalog.sh);
+		if (!x->is_verifying && x->catalog.sh.arena->root->member.is_partial)
+			fatal(EX_DATAERR,
+			      "this node lacks data: it has a part of a peer's state. " ADVICE);
 		if (i > 0)
 			copy_end(&x->catalog);
 	}
-}
-
-static void write_shard(struct export *x, struct output *o, unsigned shard)
-{
-	keys_write(&x->surveys[shard].all, o);
 }
 
 /* Valkey has no idempotency records. */
@@ -279,7 +294,7 @@ static unsigned version_of_shard(struct export *x, unsigned shard)
 	if (!x->surveys[shard].may_need_newer_version)
 		return RDB_VERSION_WRITTEN;
 	output_begin(&o, -1, RDB_VERSION_IDMP);
-	write_shard(x, &o, shard);
+	keys_write(&x->surveys[shard].all, &o);
 	output_end(&o);
 	if (o.save.has_idmp && (!(x->flags & EXPORT_VALKEY) || (x->flags & EXPORT_FOR_REPLICA)))
 		return RDB_VERSION_IDMP;
@@ -311,7 +326,7 @@ static uint64_t write_file(struct export *x, int fd, const char *now)
 		output_indexes(&o, &x->catalog.sh);
 	output_libraries(&o, &x->catalog.sh);
 	for (unsigned i = 0; i < x->shards && has_keys; i++)
-		write_shard(x, &o, i);
+		keys_write(&x->surveys[i].all, &o);
 	/* A bug, but no reason to lose a save: Bulkhead and Redis 7.4 load such a file. */
 	if (o.save.has_field_ttls && x->version == RDB_VERSION_WRITTEN)
 		log_error("the RDB file has field TTLs, but its header states an older version");
@@ -379,7 +394,7 @@ static void verify_shard(struct export *x, struct output *o, unsigned shard)
 	static struct copy copy;
 	const struct source *s = &x->sources[shard];
 	if (source_bytes(s) * MEMORY_PER_BYTE > x->memory) {
-		write_shard(x, o, shard);
+		keys_write(&x->surveys[shard].all, o);
 		return;
 	}
 	copy_begin(&copy, COPY_OF_BATCH, source_bytes(s));

@@ -34,7 +34,6 @@
 #include "bulkhead/store/tx.h"
 #include "bulkhead/store/upkeep.h"
 #include "export-local.h"
-#include "temp.h"
 #include "unsent-local.h"
 
 enum {
@@ -537,10 +536,7 @@ static void export_shard(const struct source *source)
 	defer_keys_of_checkpoint(&s);
 	if (s.tracked != NULL) {
 		s.copy = &copy;
-		if (temp_is_on_disk())
-			copy_begin_paged(&copy, COPY_OF_BATCH);
-		else
-			copy_begin(&copy, COPY_OF_BATCH, source_bytes(source));
+		copy_begin_large(&copy, COPY_OF_BATCH, source_bytes(source));
 	}
 	read_files(&s, load_checkpoint, translate_frame);
 	put_deferred(&s);

@@ -58,12 +58,9 @@ static struct {
 
 static size_t fill(void *arg, void *dst, size_t n)
 {
-	ssize_t got;
+	const ssize_t got = TEMP_FAILURE_RETRY(read(MIGRATE_SOCKET_FD, dst, n));
 
 	(void)arg;
-	do {
-		got = read(MIGRATE_SOCKET_FD, dst, n);
-	} while (got < 0 && errno == EINTR);
 	return got > 0 ? (size_t)got : 0;
 }
 

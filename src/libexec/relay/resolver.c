@@ -75,15 +75,9 @@ void resolver_start(void)
 void resolver_resolve(const char *host, struct resolution *ret)
 {
 	struct request request = { .kind = RESOLVE };
-	ssize_t n;
 	snprintf(request.text, sizeof(request.text), "%s", host);
-	do
-		n = send(channel, &request, sizeof(request), MSG_NOSIGNAL);
-	while (n < 0 && errno == EINTR);
-	do
-		n = recv(channel, ret, sizeof(*ret), 0);
-	while (n < 0 && errno == EINTR);
-	if (n != sizeof(*ret))
+	(void)TEMP_FAILURE_RETRY(send(channel, &request, sizeof(request), MSG_NOSIGNAL));
+	if (TEMP_FAILURE_RETRY(recv(channel, ret, sizeof(*ret), 0)) != sizeof(*ret))
 		fatal(EX_OSERR, "the relay's resolver has died");
 }
 
