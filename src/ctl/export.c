@@ -53,11 +53,16 @@ static bool is_for_valkey, may_be_partial, accepts_loss;
 static struct newfile file;
 static volatile sig_atomic_t is_unfinished;
 
+static void remove_unfinished(void)
+{
+	if (is_unfinished)
+		unlink(file.temporary);
+}
+
 static void on_interrupt(int sig)
 {
 	(void)sig;
-	if (is_unfinished)
-		unlink(file.temporary);
+	remove_unfinished();
 	_exit(PROGRAM_INTERRUPTED);
 }
 
@@ -349,6 +354,7 @@ static int export_run(const struct control_place *place, int argc, char **argv)
 		return write_to(place, STDOUT_FILENO);
 	signal(SIGINT, on_interrupt);
 	signal(SIGTERM, on_interrupt);
+	atexit(remove_unfinished); /* a request to the server exits if it fails */
 	return write_file(place, path);
 }
 

@@ -1,8 +1,10 @@
 """RDB files made here: SYNC, redis-cli --rdb, `bulkheadctl export` and rdb-on-save. Debian's redis-server loads
 them with the same data."""
 import concurrent.futures
+import contextlib
 import os
 import signal
+import socket
 import subprocess
 import threading
 from pathlib import Path
@@ -112,6 +114,20 @@ def test_only_an_export_replaces_an_export(start, tmp_path):
         node.ctl("export", "--accept-data-loss", path)
         assert b"precious" not in path.read_bytes()
     assert not list(tmp_path.glob("*.tmp"))
+
+
+def test_a_server_that_stops_answering_leaves_no_file(tmp_path):
+    """The control socket accepts connections, so the server counts as running, but closes each one."""
+    with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as control:
+        control.bind(str(tmp_path / "control"))
+        control.listen()
+        control.settimeout(0.05)
+        with subprocess.Popen([harness.BIN / "bulkheadctl", "--socket", "control", "export", "dump.rdb"], cwd=tmp_path) as process:
+            while process.poll() is None:
+                with contextlib.suppress(TimeoutError):
+                    control.accept()[0].close()
+    assert process.returncode == 69
+    assert os.listdir(tmp_path) == ["control"]
 
 
 def test_little_memory_means_many_passes(start, tmp_path):
