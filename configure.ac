@@ -3,7 +3,7 @@
 # and the programs need no fallbacks.
 
 AC_PREREQ([2.71])
-AC_INIT([Bulkhead],[0.4.0],[],[bulkhead])
+AC_INIT([Bulkhead],[0.5.0],[],[bulkhead])
 AC_CONFIG_SRCDIR([include/bulkhead/base/panic.h])
 AC_CONFIG_AUX_DIR([scripts/build-aux])
 AC_CONFIG_MACRO_DIRS([m4])

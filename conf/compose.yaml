@@ -6,7 +6,7 @@ name: bulkhead
 
 services:
   bulkhead:
-    image: bulkhead:0.4.0
+    image: bulkhead:0.5.0
     build:
       context: ..
       dockerfile: conf/Containerfile

@@ -94,7 +94,7 @@ spec:
         # A volume outlives its pod, but a node that has left may rejoin only empty, so its files are moved aside.
         # The member file goes last, so that an interrupted run is repeated.
         - name: rejoin
-          image: bulkhead:0.4.0
+          image: bulkhead:0.5.0
           workingDir: /data
           command:
             - sh
@@ -117,7 +117,7 @@ spec:
             - {name: data, mountPath: /data}
       containers:
         - name: bulkhead
-          image: bulkhead:0.4.0
+          image: bulkhead:0.5.0
           env:
             - name: POD_NAME
               valueFrom:
