@@ -6,6 +6,7 @@
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/tx.h"
 #include "keyspace/mutate-local.h"
+#include "types/common/store/methods.h"
 
 /* ---- digests and effects: the same for all encodings ---- */
 
@@ -44,9 +45,7 @@ static void emit_field(const struct hash_item *item, void *arg)
 {
 	static struct expansion room; /* the sinks may read other fields */
 	const struct telling *t = arg;
-	struct effect e = *t->base;
-	e.kind = EFFECT_HASH_SET;
-	e.scope = effect_scope(e.kind);
+	struct effect e = value_effect(t->base, EFFECT_HASH_SET);
 	e.member = item->field;
 	e.member_len = item->field_len;
 	e.value = hash_item_value(item, &room);
@@ -57,11 +56,7 @@ static void emit_field(const struct hash_item *item, void *arg)
 
 /* ---- packs ---- */
 
-static void *pack_copy(struct shard *sh, const void *value)
-{
-	const struct pack *pk = value;
-	return pack_create_from(sh, (const uint8_t *)pk + pk->begin, pack_bytes(pk), pk->count);
-}
+static const char damaged_pack[] = "a hash in a damaged pack";
 
 static void digest_pairs(const void *value, uint8_t sum[VALUE_DIGEST_BYTES])
 {
@@ -73,23 +68,9 @@ static void digest_triples(const void *value, uint8_t sum[VALUE_DIGEST_BYTES])
 	digest(ENCODING_LISTPACK_EX, value, sum);
 }
 
-static bool pack_check_fields(struct value_check *c, const void *value, unsigned width,
-			      const char **ret_why)
-{
-	const struct pack *pk = value;
-	if (!c->claim(c, pk, sizeof(*pk)))
-		return false;
-	if (!pack_verify(pk, value_check_usable(c, pk)) || pk->count == 0 ||
-	    pk->count % width != 0) {
-		*ret_why = "a hash in a damaged pack";
-		return false;
-	}
-	return true;
-}
-
 static bool check_pairs(struct value_check *c, const void *value, const char **ret_why)
 {
-	return pack_check_fields(c, value, 2, ret_why);
+	return value_check_pack(c, value, 2, damaged_pack, ret_why);
 }
 
 /* By rising expiry, those without one last. */
@@ -98,7 +79,7 @@ static bool check_triples(struct value_check *c, const void *value, const char *
 	const struct pack *pk = value;
 	const uint8_t *at = NULL;
 	uint64_t before = 1;
-	if (!pack_check_fields(c, value, 3, ret_why))
+	if (!value_check_pack(c, value, 3, damaged_pack, ret_why))
 		return false;
 	while ((at = hash_pack_next(pk, 3, at)) != NULL) {
 		struct pack_value ttl = pack_get(pack_next(pk, pack_next(pk, at)));
@@ -125,7 +106,7 @@ static void emit_triples(struct shard *sh, const struct effect *base, const void
 }
 
 static const struct value_ops value_ops_hash_pack = {
-	ONE_BLOCK_METHODS(pack_copy, digest_pairs, check_pairs, emit_pairs, image_of_pack,
+	ONE_BLOCK_METHODS(value_copy_pack, digest_pairs, check_pairs, emit_pairs, image_of_pack,
 			  image_to_pack),
 	.read_bytes = reader_pack_bytes,
 };
@@ -137,8 +118,8 @@ static bool has_field_ttl(void *value)
 }
 
 static const struct value_ops value_ops_hash_pack_ex = {
-	ONE_BLOCK_METHODS(pack_copy, digest_triples, check_triples, emit_triples, image_of_pack,
-			  image_to_pack),
+	ONE_BLOCK_METHODS(value_copy_pack, digest_triples, check_triples, emit_triples,
+			  image_of_pack, image_to_pack),
 	.has_field_ttl = has_field_ttl,
 };
 
@@ -238,12 +219,6 @@ struct audit {
 	uint64_t expiring, compressed;
 };
 
-static bool claim_block(const void *ptr, uint64_t bytes, void *arg)
-{
-	struct audit *a = arg;
-	return a->c->claim(a->c, ptr, bytes);
-}
-
 static bool fits_block(const struct audit *a, const struct hash_field *f)
 {
 	return hash_field_bytes(f->field_len, hash_field_value_len(f) + dot_bytes(&a->t->head),
@@ -277,8 +252,8 @@ static bool table_check(struct value_check *c, const void *value, const char **r
 {
 	const struct hash_table *t = value;
 	struct audit a = { .c = c, .t = t };
-	const struct dict_check fields = { claim_block, check_field, &a };
-	const struct otree_check expiring = { claim_block, check_due, &a };
+	const struct dict_check fields = { value_claim_block, check_field, &a };
+	const struct otree_check expiring = { value_claim_block, check_due, &a };
 	if (!c->claim(c, t, sizeof(*t)) ||
 	    !dict_verify(&t->fields, &hash_field_type, &fields, ret_why) ||
 	    !otree_verify(&t->expiring, &hash_due_type, &expiring, ret_why))

@@ -3,6 +3,7 @@
 #include "bulkhead/json/number.h"
 #include "bulkhead/store/tx.h"
 #include "types/json/store/tree-local.h"
+#include "types/common/store/methods.h"
 
 struct json_value json_root(const struct entry *e)
 {
@@ -22,9 +23,7 @@ struct json_change json_change_of(const struct effect *e)
 
 struct effect json_effect(const struct effect *base, struct json_change change)
 {
-	struct effect e = *base;
-	e.kind = EFFECT_TYPE_OP;
-	e.scope = effect_scope(EFFECT_TYPE_OP);
+	struct effect e = value_effect(base, EFFECT_TYPE_OP);
 	e.type = TYPE_JSON;
 	e.operation = (uint8_t)change.operation;
 	e.offset = json_range_encode(change.range);

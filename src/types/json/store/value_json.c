@@ -8,6 +8,7 @@
 #include "bulkhead/store/tx.h"
 #include "reclaim/defrag-local.h"
 #include "types/json/store/tree-local.h"
+#include "types/common/store/methods.h"
 
 static void digest_document(struct json_value root, uint8_t sum[VALUE_DIGEST_BYTES])
 {
@@ -178,12 +179,6 @@ static bool defrag_tree(struct defrag *d, void *value)
 	return false;
 }
 
-static bool claim_block(const void *ptr, uint64_t bytes, void *arg)
-{
-	struct value_check *c = arg;
-	return c->claim(c, ptr, bytes);
-}
-
 static bool fits_node(const struct run *run, const struct node *n)
 {
 	const struct json_value text = text_view(run->text);
@@ -198,7 +193,7 @@ static bool fits_node(const struct run *run, const struct node *n)
 
 static bool check_node(struct value_check *c, const struct node *n, unsigned depth_max)
 {
-	const struct otree_check index_check = { .block = claim_block, .arg = c };
+	const struct otree_check index_check = { .block = value_claim_block, .arg = &c };
 	const char *why;
 	if (!c->claim(c, n, sizeof(*n)) || !rope_check(c, &n->runs, sizeof(struct run)) ||
 	    !otree_verify(&n->names, &json_names_type, &index_check, &why))

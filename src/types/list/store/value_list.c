@@ -5,16 +5,11 @@
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/tx.h"
 #include "keyspace/mutate-local.h"
+#include "types/common/store/methods.h"
 
 enum { BLOCKS_PER_NODE = 2 };
 
 /* --- packs ------------------------------------------------------------------------------------ */
-
-static void *copy_pack(struct shard *sh, const void *value)
-{
-	const struct pack *pk = value;
-	return pack_create_from(sh, pack_first(pk), pack_bytes(pk), pk->count);
-}
 
 static void digest_pack(const void *value, uint8_t sum[VALUE_DIGEST_BYTES])
 {
@@ -51,19 +46,11 @@ static void emit_pack(struct shard *sh, struct effect *effect, const struct pack
 	}
 }
 
-static struct effect insertion(const struct effect *base)
-{
-	struct effect effect = *base;
-	effect.kind = EFFECT_LIST_INSERT;
-	effect.scope = effect_scope(EFFECT_LIST_INSERT);
-	return effect;
-}
-
 /* --- one pack --------------------------------------------------------------------------------- */
 
 static void pack_value_emit(struct shard *sh, const struct effect *base, const void *value)
 {
-	struct effect effect = insertion(base);
+	struct effect effect = value_effect(base, EFFECT_LIST_INSERT);
 	emit_pack(sh, &effect, value);
 }
 
@@ -83,7 +70,7 @@ static void *pack_value_encode(struct shard *sh, unsigned db, void *value)
 }
 
 static const struct value_ops value_ops_list_pack = {
-	ONE_BLOCK_METHODS(copy_pack, digest_pack, check_pack, pack_value_emit, image_of_pack,
+	ONE_BLOCK_METHODS(value_copy_pack, digest_pack, check_pack, pack_value_emit, image_of_pack,
 			  image_to_pack),
 	.decode = pack_value_decode,
 	.encode = pack_value_encode,
@@ -136,7 +123,7 @@ static void *copy(struct shard *sh, const void *value)
 	const struct list *list = value;
 	struct list *to = list_create(sh, NULL);
 	for (const struct list_node *node = list->first; node != NULL; node = node->next)
-		list_append_pack(sh, to, copy_pack(sh, node->pack));
+		list_append_pack(sh, to, value_copy_pack(sh, node->pack));
 	to->count = list->count;
 	return to;
 }
@@ -175,7 +162,7 @@ static bool check(struct value_check *c, const void *value, const char **ret_why
 static void emit(struct shard *sh, const struct effect *base, const void *value)
 {
 	const struct list *list = value;
-	struct effect effect = insertion(base);
+	struct effect effect = value_effect(base, EFFECT_LIST_INSERT);
 	for (const struct list_node *node = list->first; node != NULL; node = node->next)
 		emit_pack(sh, &effect, node->pack);
 }

@@ -5,6 +5,7 @@
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/image.h"
 #include "keyspace/mutate-local.h"
+#include "types/common/store/methods.h"
 
 static bool digest_member(struct set_member *m, void *arg)
 {
@@ -29,9 +30,7 @@ static bool emit_member(struct set_member *m, void *arg)
 static void emit(struct shard *sh, const struct effect *base, enum value_encoding encoding,
 		 const void *value)
 {
-	struct emission em = { .sh = sh, .effect = *base };
-	em.effect.kind = EFFECT_SET_ADD;
-	em.effect.scope = effect_scope(EFFECT_SET_ADD);
+	struct emission em = { sh, value_effect(base, EFFECT_SET_ADD) };
 	(void)set_value_each(encoding, value, emit_member, &em);
 }
 
@@ -110,12 +109,6 @@ static const struct value_ops value_ops_set_intset = {
 
 /* --- packs ------------------------------------------------------------------------------------ */
 
-static void *copy_pack(struct shard *sh, const void *value)
-{
-	const struct pack *pk = value;
-	return pack_create_from(sh, pack_first(pk), pack_bytes(pk), pk->count);
-}
-
 static void digest_pack(const void *value, uint8_t sum[VALUE_DIGEST_BYTES])
 {
 	(void)set_value_each(ENCODING_LISTPACK, value, digest_member, sum);
@@ -123,13 +116,7 @@ static void digest_pack(const void *value, uint8_t sum[VALUE_DIGEST_BYTES])
 
 static bool check_pack(struct value_check *c, const void *value, const char **ret_why)
 {
-	const struct pack *pk = value;
-	if (!c->claim(c, pk, sizeof(*pk)))
-		return false;
-	if (pack_verify(pk, value_check_usable(c, pk)) && pk->count > 0)
-		return true;
-	*ret_why = "a damaged or empty pack of a set";
-	return false;
+	return value_check_pack(c, value, 1, "a damaged or empty pack of a set", ret_why);
 }
 
 static void emit_pack(struct shard *sh, const struct effect *base, const void *value)
@@ -138,7 +125,7 @@ static void emit_pack(struct shard *sh, const struct effect *base, const void *v
 }
 
 static const struct value_ops value_ops_set_pack = {
-	ONE_BLOCK_METHODS(copy_pack, digest_pack, check_pack, emit_pack, image_of_pack,
+	ONE_BLOCK_METHODS(value_copy_pack, digest_pack, check_pack, emit_pack, image_of_pack,
 			  image_to_pack),
 	.read_bytes = reader_pack_bytes,
 };
@@ -200,24 +187,16 @@ static void digest_table(const void *value, uint8_t sum[VALUE_DIGEST_BYTES])
 	(void)set_value_each(ENCODING_HASHTABLE, value, digest_member, sum);
 }
 
-static bool claim_bucket(const void *ptr, uint64_t n, void *arg)
-{
-	struct value_check *c = arg;
-	return c->claim(c, ptr, n);
-}
+struct audit {
+	struct value_check *c;
+	uint64_t dot_bytes;
+};
 
 static bool check_item(void *item, void *arg)
 {
-	struct value_check *c = arg;
-	return c->claim(c, item, sizeof(struct set_item)) &&
-	       set_item_verify(item, arena_usable(c->sh, item));
-}
-
-static bool check_item_with_dot(void *item, void *arg)
-{
-	struct value_check *c = arg;
-	return c->claim(c, item, sizeof(struct set_item) + DOT_BYTES) &&
-	       set_item_verify(item, arena_usable(c->sh, item) - DOT_BYTES);
+	const struct audit *a = arg;
+	return a->c->claim(a->c, item, sizeof(struct set_item) + a->dot_bytes) &&
+	       set_item_verify(item, arena_usable(a->c->sh, item) - a->dot_bytes);
 }
 
 /* In the graveyard it may be empty. */
@@ -226,8 +205,8 @@ static bool check_table(struct value_check *c, const void *value, const char **r
 	const struct set_table *t = value;
 	if (!c->claim(c, t, sizeof(*t)))
 		return false;
-	const struct dict_check check = { claim_bucket,
-					  t->head.has_dots ? check_item_with_dot : check_item, c };
+	struct audit a = { c, dot_bytes(&t->head) };
+	const struct dict_check check = { value_claim_block, check_item, &a };
 	return dict_verify(&t->dict, &set_dict_type, &check, ret_why);
 }
 

@@ -9,6 +9,7 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/tx.h"
+#include "types/common/store/methods.h"
 
 struct block {
 	struct stream_id id;
@@ -239,12 +240,6 @@ struct check {
 	const struct stream_idmp *idmp;
 };
 
-static bool check_tree_block(const void *ptr, uint64_t size, void *arg)
-{
-	struct check *k = arg;
-	return k->c->claim(k->c, ptr, size);
-}
-
 static bool check_block(void *item, void *arg)
 {
 	struct check *k = arg;
@@ -275,7 +270,7 @@ static bool check(struct value_check *c, const void *value, const char **ret_why
 		return false;
 	for (unsigned by = 0; by < IDMP_ORDERS; by++) {
 		const struct otree *t = &k.idmp->records[by];
-		const struct otree_check how = { check_tree_block,
+		const struct otree_check how = { value_claim_block,
 						 by == IDMP_BY_NAME ? check_block : check_indexed,
 						 &k };
 		if (!otree_verify(t, &types[by], &how, &why) ||

@@ -2,19 +2,12 @@
 #include "types/stream/store/stream-local.h"
 
 #include "bulkhead/base/buf.h"
-
-static struct effect effect_of(const struct effect *base, enum effect_kind kind)
-{
-	struct effect effect = *base;
-	effect.kind = kind;
-	effect.scope = effect_scope(kind);
-	return effect;
-}
+#include "types/common/store/methods.h"
 
 void stream_tell_entry(struct effect_sink *to, const struct effect *base, struct stream_entry *e,
 		       struct buf *scratch)
 {
-	struct effect add = effect_of(base, EFFECT_STREAM_ADD);
+	struct effect add = value_effect(base, EFFECT_STREAM_ADD);
 	stream_entry_copy_fields(e, scratch);
 	add.id = e->id;
 	add.value = (const uint8_t *)scratch->data;
@@ -24,7 +17,7 @@ void stream_tell_entry(struct effect_sink *to, const struct effect *base, struct
 
 void stream_tell_ids(struct effect_sink *to, const struct effect *base, const struct stream *s)
 {
-	struct effect set = effect_of(base, EFFECT_STREAM_SET_ID);
+	struct effect set = value_effect(base, EFFECT_STREAM_SET_ID);
 	set.offset = s->added;
 	set.id = s->last;
 	set.id2 = s->max_deleted;
@@ -55,12 +48,12 @@ void stream_tell_idmp(struct effect_sink *to, const struct effect *base, const s
 {
 	if (s->idmp == NULL)
 		return;
-	struct effect effect = effect_of(base, EFFECT_IDMP_SET);
+	struct effect effect = value_effect(base, EFFECT_IDMP_SET);
 	stream_tell_idmp_facts(&effect, &s->idmp->facts, true);
 	to->emit(to, &effect);
 	for (uint64_t i = 0; i < stream_idmp_count(s); i++) {
 		const struct stream_idmp_record r = stream_idmp_at(s, IDMP_BY_NAME, i);
-		effect = effect_of(base, EFFECT_IDMP_PUT);
+		effect = value_effect(base, EFFECT_IDMP_PUT);
 		stream_tell_idmp_record(&effect, &r);
 		to->emit(to, &effect);
 	}
@@ -80,7 +73,7 @@ void stream_tell_whose(struct effect *effect, const struct stream_group *g,
 static struct effect group_effect(const struct effect *base, enum effect_kind kind,
 				  const struct stream_group *g, const struct stream_consumer *c)
 {
-	struct effect effect = effect_of(base, kind);
+	struct effect effect = value_effect(base, kind);
 	stream_tell_whose(&effect, g, c);
 	return effect;
 }

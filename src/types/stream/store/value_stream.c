@@ -8,6 +8,7 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/tx.h"
+#include "types/common/store/methods.h"
 
 /* Where counting blocks stops: from here on a value is freed in steps anyway. */
 enum { BLOCKS_COUNTED_MAX = 4096 };
@@ -289,18 +290,12 @@ static bool check_group(void *item, void *arg)
 	return true;
 }
 
-static bool check_block(const void *ptr, uint64_t size, void *arg)
-{
-	struct check *k = arg;
-	return k->c->claim(k->c, ptr, size);
-}
-
 static bool check(struct value_check *c, const void *value, const char **ret_why)
 {
 	const struct stream *s = value;
 	struct check k = { .c = c };
-	const struct otree_check nodes = { check_block, check_node, &k };
-	const struct otree_check groups = { check_block, check_group, &k };
+	const struct otree_check nodes = { value_claim_block, check_node, &k };
+	const struct otree_check groups = { value_claim_block, check_group, &k };
 	const char *why = NULL;
 	if (!c->claim(c, s, sizeof(*s)))
 		return false;

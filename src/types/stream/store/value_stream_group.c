@@ -12,6 +12,7 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/tx.h"
+#include "types/common/store/methods.h"
 
 enum { PENDING_BYTES_MAX = 32 }; /* of a block for one */
 
@@ -180,12 +181,6 @@ struct check {
 	uint64_t pending;                       /* of all consumers */
 };
 
-static bool check_block(const void *ptr, uint64_t size, void *arg)
-{
-	struct check *k = arg;
-	return k->c->claim(k->c, ptr, size);
-}
-
 static bool check_pending(void *item, void *arg)
 {
 	struct check *k = arg;
@@ -215,7 +210,7 @@ static bool check_consumer(void *arg_item, void *arg)
 {
 	struct check *k = arg;
 	const struct stream_consumer *c = *(struct stream_consumer **)arg_item;
-	const struct otree_check own = { check_block, check_own, k };
+	const struct otree_check own = { value_claim_block, check_own, k };
 	const char *why;
 	if (!k->c->claim(k->c, c, sizeof(*c)) ||
 	    c->name_len > arena_usable(k->c->sh, c) - sizeof(*c))
@@ -228,9 +223,9 @@ static bool check_consumer(void *arg_item, void *arg)
 bool stream_group_check(struct value_check *c, const struct stream_group *g, const char **ret_why)
 {
 	struct check k = { .c = c, .g = g };
-	const struct otree_check pending = { check_block, check_pending, &k };
-	const struct otree_check consumers = { check_block, check_consumer, &k };
-	const struct otree_check deliveries = { check_block, check_delivery, &k };
+	const struct otree_check pending = { value_claim_block, check_pending, &k };
+	const struct otree_check consumers = { value_claim_block, check_consumer, &k };
+	const struct otree_check deliveries = { value_claim_block, check_delivery, &k };
 	const char *why;
 	*ret_why = "a group of a stream that is damaged";
 	if (!c->claim(c, g, sizeof(*g)) || g->name_len > arena_usable(c->sh, g) - sizeof(*g))

@@ -7,6 +7,7 @@
 #include "bulkhead/store/arena.h"
 #include "keyspace/mutate-local.h"
 #include "types/zset/store/zset-local.h"
+#include "types/common/store/methods.h"
 
 /* Buckets of a dict by its members: it splits at 9 a bucket. */
 enum { MEMBERS_PER_BUCKET = 9 };
@@ -21,9 +22,7 @@ static void digest_element(const struct zset_element *element, uint8_t sum[VALUE
 static void emit_element(struct shard *sh, const struct effect *base,
 			 const struct zset_element *element)
 {
-	struct effect effect = *base;
-	effect.kind = EFFECT_ZSET_SET;
-	effect.scope = effect_scope(EFFECT_ZSET_SET);
+	struct effect effect = value_effect(base, EFFECT_ZSET_SET);
 	effect.score = element->score;
 	effect.member = element->bytes;
 	effect.member_len = element->len;
@@ -31,12 +30,6 @@ static void emit_element(struct shard *sh, const struct effect *base,
 }
 
 /* --- packs ---------------------------------------------------------------------------------- */
-
-static void *pack_copy(struct shard *sh, const void *value)
-{
-	const struct pack *pk = value;
-	return pack_create_from(sh, pack_first(pk), pack_bytes(pk), pk->count);
-}
 
 static void pack_digest(const void *value, uint8_t sum[VALUE_DIGEST_BYTES])
 {
@@ -53,12 +46,8 @@ static bool pack_check_value(struct value_check *c, const void *value, const cha
 	char digits[2][PACK_DIGITS_MAX];
 	struct zset_element before = { 0 };
 	unsigned n = 0;
-	if (!c->claim(c, pk, sizeof(*pk)))
+	if (!value_check_pack(c, pk, 2, "a sorted set's pack is damaged", ret_why))
 		return false;
-	if (!pack_verify(pk, value_check_usable(c, pk)) || pk->count == 0 || pk->count % 2 != 0) {
-		*ret_why = "a sorted set's pack is damaged";
-		return false;
-	}
 	for (const uint8_t *at = pack_first(pk); at != NULL; at = next_pair(pk, at), n++) {
 		struct zset_element element = zset_pack_element(pk, at, digits[n % 2]);
 		if (isnan(element.score) || (n > 0 && zset_compare(&before, &element) >= 0)) {
@@ -80,7 +69,7 @@ static void pack_emit(struct shard *sh, const struct effect *base, const void *v
 }
 
 static const struct value_ops value_ops_zset_pack = {
-	ONE_BLOCK_METHODS(pack_copy, pack_digest, pack_check_value, pack_emit, image_of_pack,
+	ONE_BLOCK_METHODS(value_copy_pack, pack_digest, pack_check_value, pack_emit, image_of_pack,
 			  image_to_pack),
 	.read_bytes = reader_pack_bytes,
 };
@@ -177,12 +166,6 @@ struct tree_check {
 	const struct zset *z;
 };
 
-static bool claim_node(const void *ptr, uint64_t bytes, void *arg)
-{
-	struct tree_check *t = arg;
-	return t->c->claim(t->c, ptr, bytes);
-}
-
 static bool member_fits(const struct tree_check *t, const struct zset_member *m)
 {
 	return m->len + dot_bytes(&t->z->head) <= arena_usable(t->c->sh, m) - ZSET_MEMBER_HEAD &&
@@ -221,8 +204,8 @@ static bool tree_check(struct value_check *c, const void *value, const char **re
 {
 	const struct zset *z = value;
 	struct tree_check t = { c, z };
-	const struct otree_check order = { claim_node, claim_item, &t };
-	const struct dict_check members = { claim_node, is_member, &t };
+	const struct otree_check order = { value_claim_block, claim_item, &t };
+	const struct dict_check members = { value_claim_block, is_member, &t };
 	if (!c->claim(c, z, sizeof(*z)) ||
 	    !otree_verify(&z->order, &zset_order_type, &order, ret_why) ||
 	    !dict_verify(&z->members, &zset_member_type, &members, ret_why))
