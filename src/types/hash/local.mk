@@ -1,7 +1,4 @@
 src_store_libstore_a_SOURCES += \
-	src/types/hash/store/compress_hash.c \
-	src/types/hash/store/defrag_hash.c \
-	src/types/hash/store/dots_hash.c \
 	src/types/hash/store/expire_fields.c \
 	src/types/hash/store/hash.c \
 	src/types/hash/store/hash_pack.c \

@@ -1,5 +1,4 @@
 src_store_libstore_a_SOURCES += \
-	src/types/list/store/defrag_list.c \
 	src/types/list/store/id_pack.c \
 	src/types/list/store/list.c \
 	src/types/list/store/mutate_list.c \

@@ -1,5 +1,4 @@
 src_store_libstore_a_SOURCES += \
-	src/types/set/store/dots_set.c \
 	src/types/set/store/intset.c \
 	src/types/set/store/mutate_set.c \
 	src/types/set/store/reader_set.c \

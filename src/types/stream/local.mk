@@ -1,5 +1,4 @@
 src_store_libstore_a_SOURCES += \
-	src/types/stream/store/defrag_stream.c \
 	src/types/stream/store/mutate_stream.c \
 	src/types/stream/store/reader_stream.c \
 	src/types/stream/store/stream.c \

@@ -18,7 +18,6 @@ src_crdt_libcrdt_a_SOURCES += \
 	src/types/string/crdt/ranges.c \
 	src/types/string/crdt/string.c \
 	src/types/string/crdt/string_cell.c \
-	src/types/string/crdt/string_digest.c \
 	src/types/string/crdt/witness.c
 src_command_libcommand_a_SOURCES += \
 	src/types/string/command/bitfield.c \

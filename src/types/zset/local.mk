@@ -1,6 +1,4 @@
 src_store_libstore_a_SOURCES += \
-	src/types/zset/store/defrag_zset.c \
-	src/types/zset/store/dots_zset.c \
 	src/types/zset/store/mutate_zset.c \
 	src/types/zset/store/range.c \
 	src/types/zset/store/reader_zset.c \

@@ -88,7 +88,7 @@ static inline uint64_t hash_field_bytes(uint64_t field_len, uint64_t value_len, 
 
 struct hash_table *hash_table_create(struct shard *sh, bool has_dots);
 /* The dots of the copy are 0. */
-struct hash_table *hash_table_copy(struct shard *sh, const struct hash_table *t, bool has_dots);
+void *hash_table_copy(struct shard *sh, const void *table, bool has_dots);
 struct hash_field *hash_table_find(const struct hash_table *t, const void *field, uint64_t len);
 void hash_table_item(const struct hash_field *f, struct hash_item *ret);
 /* As hash_put() and so on. Those that write a field return it; the caller sets its dot. */
@@ -168,9 +168,6 @@ bool hash_is_over(const struct hash *h, uint64_t now_ms);
 
 /* ---- methods for value_hash.c ---- */
 
-bool hash_defrag(struct defrag *d, void *value);
 bool hash_direct_count(const struct read_entry *e, uint64_t *ret);
-extern const struct element_ops hash_elements;
-extern const struct compress_ops hash_compression;
 
 #endif

@@ -260,8 +260,9 @@ static void *copy_field(const void *field, void *arg)
 	return f;
 }
 
-struct hash_table *hash_table_copy(struct shard *sh, const struct hash_table *t, bool has_dots)
+void *hash_table_copy(struct shard *sh, const void *table, bool has_dots)
 {
+	const struct hash_table *t = table;
 	struct copying c = { sh, hash_table_create(sh, has_dots) };
 	dict_copy(sh, &c.to->fields, &t->fields, copy_field, &c);
 	return c.to;

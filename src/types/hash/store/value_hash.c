@@ -7,6 +7,9 @@
 #include "bulkhead/store/tx.h"
 #include "keyspace/mutate-local.h"
 #include "types/common/store/methods.h"
+#include "reclaim/defrag-local.h"
+#include "bulkhead/store/dots.h"
+#include "replication/dots-local.h"
 
 /* ---- digests and effects: the same for all encodings ---- */
 
@@ -269,11 +272,132 @@ static bool table_check(struct value_check *c, const void *value, const char **r
 	return true;
 }
 
+/* ---- defragmenting a table: moving a field also updates the expiry index ---- */
+
+enum { PHASE_ELEMENTS, PHASE_INDEX };
+
+static void *move_field(struct defrag *d, void *old, void *arg)
+{
+	struct hash_field *field = defrag_block(d, old);
+	if (field != old)
+		hash_table_reindex(d->sh, arg, old, field);
+	return field;
+}
+
+static bool hash_defrag(struct defrag *d, void *value)
+{
+	struct hash_table *t = value;
+	struct defrag_cursor *c = &d->value;
+	if (c->phase != PHASE_ELEMENTS)
+		return defrag_otree(d, &t->expiring, &hash_due_type, &c->position, NULL, NULL);
+	if (defrag_dict(d, &t->fields, &c->position, move_field, t))
+		c->phase = PHASE_INDEX;
+	return false;
+}
+
+/* ---- compressing and expanding a table: a field keeps its expiry and its dot ---- */
+
+enum { FIELDS_MAX = 64 }; /* of one bucket; more are left to the next pass */
+
+struct chosen {
+	struct revision *revision;
+	struct hash_field *fields[FIELDS_MAX];
+	unsigned count;
+};
+
+static void choose(void *field, void *arg)
+{
+	struct chosen *c = arg;
+	if (c->count < FIELDS_MAX && compress_considers(c->revision, hash_field_stored(field)))
+		c->fields[c->count++] = field;
+}
+
+static uint64_t revise(struct revision *r, void *table, uint64_t cursor)
+{
+	struct hash_table *t = table;
+	struct chosen c;
+	c.revision = r;
+	c.count = 0;
+	cursor = dict_scan(&t->fields, cursor, choose, &c);
+	for (unsigned i = 0; i < c.count; i++) {
+		struct stored_value value = hash_field_stored(c.fields[i]);
+		if (!compress_revise(r, &value))
+			continue;
+		tx_lock_partition(r->sh, r->key.partition);
+		hash_table_restore(r->sh, t, c.fields[i], value);
+	}
+	return cursor;
+}
+
+static bool has_compressed(const void *table)
+{
+	return ((const struct hash_table *)table)->compressed > 0;
+}
+
+static uint64_t saved_bytes(const void *table, uint64_t samples)
+{
+	const struct hash_table *t = table;
+	void *some[HASH_SAMPLES_MAX];
+	uint64_t saved = 0;
+	const size_t n = t->compressed > 0 ? hash_table_sample(t, samples, some) : 0;
+	for (size_t i = 0; i < n; i++) {
+		struct hash_item item;
+		hash_table_item(some[i], &item);
+		if (item.compressed.bytes != NULL && item.value_len > item.compressed.len)
+			saved += item.value_len - item.compressed.len;
+	}
+	return n > 0 ? saved * t->fields.count / n : 0;
+}
+
+static const struct compress_ops hash_compression = { revise, has_compressed, saved_bytes };
+
 static const struct value_ops value_ops_hash_table = {
 	MANY_BLOCKS_METHODS(table_copy, table_digest, table_check, table_emit, table_blocks,
 			    table_shed, table_bytes, hash_defrag),
 	.compress = &hash_compression,
 	.prefetched_dict = offsetof(struct hash_table, fields),
+};
+
+/* ---- the dots of fields ---- */
+
+static uint64_t count(enum value_encoding encoding, const void *block)
+{
+	return ((const struct pack *)block)->count / hash_pack_width(encoding);
+}
+
+static uint64_t find_dot(const struct entry *e, const void *member, uint64_t len)
+{
+	if (entry_encoding(e) != ENCODING_HASHTABLE)
+		return dots_find_in_pack(e, hash_pack_width(entry_encoding(e)), member, len);
+	const struct hash_field *f = hash_table_find(entry_value(e), member, len);
+	return f != NULL ? dot_load(hash_field_slot(f)) : 0;
+}
+
+static void visit_field(const struct hash_item *item, void *arg)
+{
+	struct element el = {
+		.member = item->field,
+		.member_len = item->field_len,
+		.value = item->value,
+		.value_len = item->value_len,
+		.expire_ms = item->expire_ms,
+		.compressed = item->compressed,
+	};
+	dots_visit(arg, &el);
+}
+
+static void each(const struct entry *e, struct element_walk *w)
+{
+	hash_each(e, HASH_EVERY, visit_field, w);
+}
+
+static uint64_t scan(const struct entry *e, uint64_t cursor, struct element_walk *w)
+{
+	return hash_scan(e, HASH_EVERY, cursor, visit_field, w);
+}
+
+static const struct element_ops hash_elements = {
+	ELEMENT_METHODS(count, find_dot, each, scan, hash_table_copy),
 };
 
 const struct type_ops hash_value = {

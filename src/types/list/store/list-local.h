@@ -65,7 +65,6 @@ void list_node_set_pack(struct shard *sh, struct list_node *node, struct pack *p
 
 /* ---- methods for value_list.c ---- */
 
-bool list_defrag(struct defrag *d, void *value);
 bool list_direct_count(const struct read_entry *e, uint64_t *ret);
 bool list_direct_range(const struct read_entry *e, const struct read_range *r,
 		       struct read_element *ret);

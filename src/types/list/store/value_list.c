@@ -6,6 +6,7 @@
 #include "bulkhead/store/tx.h"
 #include "keyspace/mutate-local.h"
 #include "types/common/store/methods.h"
+#include "reclaim/defrag-local.h"
 
 enum { BLOCKS_PER_NODE = 2 };
 
@@ -165,6 +166,31 @@ static void emit(struct shard *sh, const struct effect *base, const void *value)
 	struct effect effect = value_effect(base, EFFECT_LIST_INSERT);
 	for (const struct list_node *node = list->first; node != NULL; node = node->next)
 		emit_pack(sh, &effect, node->pack);
+}
+
+/* One node per step. The position counts the remaining nodes, so that a growing list cannot prolong
+ * the pass. */
+static bool list_defrag(struct defrag *d, void *value)
+{
+	struct list *list = value;
+	struct defrag_cursor *c = &d->value;
+	struct list_node *node = list->defrag_next;
+	if (c->position == 0) {
+		node = list->first;
+		c->position = list->nodes;
+	}
+	if (node == NULL)
+		return true;
+	struct list_node **ref = node->prev != NULL ? &node->prev->next : &list->first;
+	if (defrag_move(d, ref) != NULL) {
+		node = *ref;
+		defrag_set(d, node->next != NULL ? &node->next->prev : &list->last, node);
+		list_count_move(d->sh, list);
+	}
+	(void)defrag_move(d, &node->pack);
+	c->position--;
+	defrag_set(d, &list->defrag_next, c->position > 0 ? node->next : NULL);
+	return list->defrag_next == NULL;
 }
 
 static const struct value_ops value_ops_list = {

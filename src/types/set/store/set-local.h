@@ -64,7 +64,7 @@ extern const struct dict_type set_dict_type;
 
 struct set_table *set_table_create(struct shard *sh, bool has_dots);
 /* The dots of the copy are 0. */
-struct set_table *set_table_copy(struct shard *sh, const struct set_table *t, bool has_dots);
+void *set_table_copy(struct shard *sh, const void *table, bool has_dots);
 void *set_item_slot(const struct set_item *item);
 struct set_member set_item_member(const struct set_item *item);
 /* Is what lies in a block of `usable` bytes an item? Trusts nothing. */
@@ -107,6 +107,5 @@ const uint8_t *set_pack_find(const struct pack *pk, const struct set_member *m);
 
 uint64_t intset_direct_bytes(const struct read_entry *e);
 bool set_direct_count(const struct read_entry *e, uint64_t *ret);
-extern const struct element_ops set_elements;
 
 #endif

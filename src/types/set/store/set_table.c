@@ -102,8 +102,9 @@ static void *copy_item(const void *item, void *arg)
 	return item_create(c->sh, c->to, &m, 0);
 }
 
-struct set_table *set_table_copy(struct shard *sh, const struct set_table *t, bool has_dots)
+void *set_table_copy(struct shard *sh, const void *table, bool has_dots)
 {
+	const struct set_table *t = table;
 	struct copying c = { sh, set_table_create(sh, has_dots) };
 	dict_copy(sh, &c.to->dict, &t->dict, copy_item, &c);
 	return c.to;

@@ -67,8 +67,4 @@ bool stream_group_check(struct value_check *c, const struct stream_group *g, con
 void stream_group_emit(struct shard *sh, const struct effect *base, const struct stream_group *g);
 uint64_t stream_group_bytes(const struct shard *sh, const struct stream_group *g);
 
-/* ---- methods for value_stream.c ---- */
-
-bool stream_defrag(struct defrag *d, void *value);
-
 #endif

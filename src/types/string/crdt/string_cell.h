@@ -63,7 +63,5 @@ void string_clear(struct object *o, unsigned clear);
 void string_note_key_ttl(struct object *o);
 /* Removes the cell's garbage. */
 void string_sweep(struct object *o, struct sweep *sweep);
-/* See object_type.digest. */
-bool string_digest(struct object *o, struct digest *d);
 
 #endif

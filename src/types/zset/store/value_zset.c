@@ -8,6 +8,9 @@
 #include "keyspace/mutate-local.h"
 #include "types/zset/store/zset-local.h"
 #include "types/common/store/methods.h"
+#include "reclaim/defrag-local.h"
+#include "bulkhead/store/dots.h"
+#include "replication/dots-local.h"
 
 /* Buckets of a dict by its members: it splits at 9 a bucket. */
 enum { MEMBERS_PER_BUCKET = 9 };
@@ -121,8 +124,10 @@ static uint64_t tree_bytes(const struct shard *sh, const void *value, uint64_t s
 	       dict_bytes(&z->members);
 }
 
-struct zset *zset_tree_copy(struct shard *sh, const struct zset *z, bool has_dots)
+/* The dots of the copy are 0. */
+static void *copy_table(struct shard *sh, const void *table, bool has_dots)
 {
+	const struct zset *z = table;
 	uint64_t n = 0;
 	struct zset_element *elements = mem_alloc(z->order.count * sizeof(*elements));
 	for (struct otree_pos pos = otree_first(&z->order); !otree_is_end(pos);
@@ -136,7 +141,7 @@ struct zset *zset_tree_copy(struct shard *sh, const struct zset *z, bool has_dot
 static void *tree_copy(struct shard *sh, const void *value)
 {
 	const struct value_head *head = value;
-	return zset_tree_copy(sh, value, head->has_dots);
+	return copy_table(sh, value, head->has_dots);
 }
 
 static void tree_digest(const void *value, uint8_t sum[VALUE_DIGEST_BYTES])
@@ -221,9 +226,72 @@ static bool tree_check(struct value_check *c, const void *value, const char **re
 	return false;
 }
 
+/* --- defragmenting a tree: moving a member also updates the dict ----------------------------- */
+
+enum { PHASE_ELEMENTS, PHASE_INDEX };
+
+static void move_member(struct defrag *d, void *item, void *arg)
+{
+	struct zset_item *it = item;
+	const struct zset_member *old = defrag_move(d, &it->member);
+	if (old != NULL)
+		dict_replace(d->sh, arg, zset_member_type.hash(old), old, it->member);
+}
+
+static bool zset_defrag(struct defrag *d, void *value)
+{
+	struct zset *z = value;
+	struct defrag_cursor *c = &d->value;
+	if (c->phase != PHASE_ELEMENTS)
+		return defrag_dict(d, &z->members, &c->position, NULL, NULL);
+	if (defrag_otree(d, &z->order, &zset_order_type, &c->position, move_member, &z->members))
+		c->phase = PHASE_INDEX;
+	return false;
+}
+
 static const struct value_ops value_ops_zset_tree = {
 	MANY_BLOCKS_METHODS(tree_copy, tree_digest, tree_check, tree_emit, tree_blocks, tree_shed,
 			    tree_bytes, zset_defrag),
+};
+
+/* --- the dots of members --------------------------------------------------------------------- */
+
+static uint64_t count(enum value_encoding encoding, const void *block)
+{
+	(void)encoding;
+	return ((const struct pack *)block)->count / 2;
+}
+
+static uint64_t find_dot(const struct entry *e, const void *member, uint64_t len)
+{
+	if (entry_encoding(e) == ENCODING_LISTPACK)
+		return dots_find_in_pack(e, 2, member, len);
+	struct zset_member *m = zset_find_member(entry_value(e), member, len);
+	return m != NULL ? dot_load(zset_member_slot(m)) : 0;
+}
+
+static void visit_scored(const struct zset_element *z, void *arg)
+{
+	struct element el = { .member = z->bytes, .member_len = z->len, .score = z->score };
+	dots_visit(arg, &el);
+}
+
+static void each(const struct entry *e, struct element_walk *w)
+{
+	struct zset_iter it;
+	struct zset_element z;
+	zset_iter_init(&it, e, 0, false);
+	while (zset_iter_next(&it, &z))
+		visit_scored(&z, w);
+}
+
+static uint64_t scan(const struct entry *e, uint64_t cursor, struct element_walk *w)
+{
+	return zset_scan(e, cursor, visit_scored, w);
+}
+
+static const struct element_ops zset_elements = {
+	ELEMENT_METHODS(count, find_dot, each, scan, copy_table),
 };
 
 const struct type_ops zset_value = {

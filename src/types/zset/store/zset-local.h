@@ -51,19 +51,16 @@ struct zset_element zset_member_element(const struct zset_member *m);
 /* A new member in a new block, put into both tables. `hash` is hash_bytes() of its name. */
 struct zset_member *zset_tree_add(struct shard *sh, struct zset *z,
 				  const struct zset_element *element, uint64_t hash);
-/* A set of n elements, in order, in new blocks. `source` may hold them, or is NULL. */
+/* A set of n elements, in order, in new blocks. `source` may hold them, or is NULL. Here and
+ * above, new members have the dot 0. */
 struct zset *zset_tree_build(struct shard *sh, const struct zset_element *elements, uint64_t n,
 			     const struct zset *source, bool has_dots);
-/* Here and above, new members have the dot 0. */
-struct zset *zset_tree_copy(struct shard *sh, const struct zset *z, bool has_dots);
 
 /* ---- methods for value_zset.c ---- */
 
-bool zset_defrag(struct defrag *d, void *value);
 bool zset_direct_count(const struct read_entry *e, uint64_t *ret);
 bool zset_direct_range(const struct read_entry *e, const struct read_range *r,
 		       struct read_element *ret);
-extern const struct element_ops zset_elements;
 
 /* Skips a member and its score. */
 static inline const uint8_t *next_pair(const struct pack *pk, const uint8_t *at)
