@@ -247,17 +247,10 @@ void run_xdel(struct exec *x)
 	struct stream_id id;
 	struct stream_edit ed;
 	int64_t removed = 0;
-	if (!stream_open(x, 1, NULL, &k, &ed))
+	if (!stream_open(x, 1, NULL, &k, &ed) || (ed.entry && !exec_stream_ids(x, 2, x->argc)))
 		return;
-	for (uint32_t i = 2; ed.entry && i < x->argc; i++) {
-		if (!exec_stream_id(x, i, false, &id))
-			return;
-	}
-	for (uint32_t i = 2; i < x->argc; i++) {
-		if (!stream_arg_id(&x->argv[i], 0, NULL, &id))
-			continue;
-		removed += mut_stream_remove(&ed, id);
-	}
+	for (uint32_t i = 2; i < x->argc; i++)
+		removed += stream_arg_id(&x->argv[i], 0, NULL, &id) && mut_stream_remove(&ed, id);
 	if (removed > 0)
 		exec_notify(x, &k, NOTIFY_STREAM, "xdel");
 	resp_write_int(x->reply, removed);

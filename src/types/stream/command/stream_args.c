@@ -75,6 +75,14 @@ bool exec_stream_id(struct exec *x, uint32_t i, bool takes_ends, struct stream_i
 	return refuse(x, ERR_STREAM_ID);
 }
 
+bool exec_stream_ids(struct exec *x, uint32_t first, uint32_t end)
+{
+	struct stream_id id;
+	while (first < end && exec_stream_id(x, first, false, &id))
+		first++;
+	return first >= end;
+}
+
 bool exec_stream_bound(struct exec *x, uint32_t i, bool is_end, struct stream_id *ret)
 {
 	struct arg a = x->argv[i];

@@ -13,6 +13,8 @@ bool stream_arg_id(const struct arg *a, uint64_t missing_seq, bool *ret_has_seq,
 		   struct stream_id *ret);
 /* Argument i as an id; answers an error if it is none. With `takes_ends`, "-" and "+" are ids. */
 bool exec_stream_id(struct exec *x, uint32_t i, bool takes_ends, struct stream_id *ret);
+/* Checks that the arguments from `first` to before `end` are ids, and answers the error if not. */
+bool exec_stream_ids(struct exec *x, uint32_t first, uint32_t end);
 /* Argument i as the begin or the end of an interval: "(" excludes the id itself. */
 bool exec_stream_bound(struct exec *x, uint32_t i, bool is_end, struct stream_id *ret);
 
@@ -25,11 +27,6 @@ static inline struct stream_name stream_arg_name(const struct arg *a)
 }
 /* For messages with "%.*s". */
 #define ARG_TEXT(a) (int)((a)->len < 512 ? (a)->len : 512), (const char *)(a)->ptr
-
-static inline struct stream_name stream_consumer_name(const struct stream_consumer *c)
-{
-	return (struct stream_name){ c->name, c->name_len };
-}
 
 /* Opens the key in argument i for writing. Unless `absent` is NULL, that is the error if there is
  * no such key. */

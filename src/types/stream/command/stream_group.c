@@ -176,15 +176,11 @@ void run_xack(struct exec *x)
 		return;
 	if (e)
 		g = stream_group_find(stream_of(e), stream_arg_name(&x->argv[2]));
-	for (uint32_t i = 3; g && i < x->argc; i++) {
-		if (!exec_stream_id(x, i, false, &id))
-			return;
-	}
+	if (g && !exec_stream_ids(x, 3, x->argc))
+		return;
 	mut_stream_open(&ed, x->sh, x->db, &k, e);
 	for (uint32_t i = 3; g && i < x->argc; i++) {
-		if (!stream_arg_id(&x->argv[i], 0, NULL, &id))
-			continue;
-		if (mut_pending_remove(&ed, g, id))
+		if (stream_arg_id(&x->argv[i], 0, NULL, &id) && mut_pending_remove(&ed, g, id))
 			acknowledged++;
 	}
 	resp_write_int(x->reply, acknowledged);

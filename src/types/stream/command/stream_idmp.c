@@ -140,14 +140,13 @@ void run_xcfgset(struct exec *x)
 void run_xidmprecord(struct exec *x)
 {
 	struct stream_idmp_record old, r;
-	struct stream_entry unused;
 	struct stream_edit ed;
 	struct key k;
 	if (!read_record(x, 2, &r) || !stream_open(x, 1, ERR_NO_KEY, &k, &ed))
 		return;
 	const bool exists = find_live(x, ed.stream, &r, &old);
 	const bool is_same = exists && stream_id_compare(old.id, r.id) == 0;
-	if (!stream_find(ed.stream, r.id, &unused)) {
+	if (!stream_has_entry(ed.stream, r.id)) {
 		exec_error(x, "ERR No such message in stream");
 	} else if (exists && !is_same && !x->sh->is_importing) {
 		exec_error(x,

@@ -87,10 +87,9 @@ void run_xinfo_groups(struct exec *x)
 	const struct stream *s = subject(x);
 	if (!s)
 		return;
+	const struct stream_group *g;
 	resp_write_array_head(x->reply, s->groups.count);
-	for (struct otree_pos pos = otree_first(&s->groups); !otree_is_end(pos);
-	     pos = otree_next(&stream_group_type, pos)) {
-		const struct stream_group *g = stream_group_at(pos);
+	STREAM_EACH_GROUP (g, s) {
 		if (!exec_may_reply(x, g->name_len + GROUP_REPLY_BYTES))
 			return;
 		resp_write_map_head(x->reply, x->resp, 6);

@@ -341,8 +341,7 @@ struct auto_claim {
 	struct claim claim;
 	struct stream_id from;
 	int64_t count;
-	struct buf deleted; /* their ids, as replies */
-	size_t deleted_count;
+	struct buf deleted; /* struct stream_id */
 };
 
 static bool read_auto_claim(struct exec *x, struct auto_claim *a)
@@ -365,15 +364,10 @@ static bool read_auto_claim(struct exec *x, struct auto_claim *a)
 }
 
 /* Its entry is gone from the stream: it is pending no more, and the client is told. */
-static void forget(struct exec *x, struct auto_claim *a, struct stream_id id)
+static void forget(struct auto_claim *a, struct stream_id id)
 {
-	struct buf reply = *x->reply;
 	(void)mut_pending_remove(&a->claim.ed, a->claim.group, id);
-	*x->reply = a->deleted;
-	reply_stream_id(x, id);
-	a->deleted = *x->reply;
-	*x->reply = reply;
-	a->deleted_count++;
+	buf_append(&a->deleted, &id, sizeof(id));
 }
 
 /* Looks at pending entries from a->from on, which moves behind the last one that was looked at. */
@@ -390,7 +384,7 @@ static bool claim_range(struct exec *x, struct auto_claim *a)
 		struct stream_id id = item->id;
 		struct stream_entry entry;
 		if (!stream_find(c->ed.stream, id, &entry)) {
-			forget(x, a, id);
+			forget(a, id);
 			pos = otree_lower(&c->group->pending, &stream_item_type, &id);
 			left--;
 			continue;
@@ -411,16 +405,19 @@ static bool claim_range(struct exec *x, struct auto_claim *a)
 /* [where to go on, what was claimed, what is gone] */
 static void reply_auto_claim(struct exec *x, const struct auto_claim *a, size_t at)
 {
-	struct buf entries;
-	buf_init(&entries);
+	const struct stream_id *deleted = (const void *)a->deleted.data;
+	const size_t deleted_count = a->deleted.len / sizeof(*deleted);
+	struct buf entries = { 0 };
+
 	buf_append(&entries, x->reply->data + at, x->reply->len - at);
 	x->reply->len = at;
 	resp_write_array_head(x->reply, 3);
 	reply_stream_id(x, a->from);
 	resp_write_array_head(x->reply, a->claim.claimed);
 	buf_append(x->reply, entries.data, entries.len);
-	resp_write_array_head(x->reply, a->deleted_count);
-	buf_append(x->reply, a->deleted.data, a->deleted.len);
+	resp_write_array_head(x->reply, deleted_count);
+	for (size_t i = 0; i < deleted_count; i++)
+		reply_stream_id(x, deleted[i]);
 	buf_free(&entries);
 }
 
@@ -435,7 +432,6 @@ void run_xautoclaim(struct exec *x)
 	a.claim.group = find_group(x, &k, &e);
 	if (!a.claim.group)
 		return;
-	buf_init(&a.deleted);
 	size_t at = x->reply->len;
 	begin(x, &a.claim, &k, e);
 	if (claim_range(x, &a)) {
@@ -482,7 +478,6 @@ static void read_release_option(struct exec *x, uint32_t *i, struct release *r)
 static bool read_release(struct exec *x, struct release *r)
 {
 	static const char *const modes[RELEASE_MODES] = { "silent", "fail", "fatal" };
-	struct stream_id id;
 	while (r->mode < RELEASE_MODES && !exec_arg_is(&x->argv[3], modes[r->mode]))
 		r->mode++;
 	if (r->mode == RELEASE_MODES)
@@ -491,17 +486,14 @@ static bool read_release(struct exec *x, struct release *r)
 		read_release_option(x, &i, r);
 	if (!x->is_error && r->first == 0)
 		exec_error(x, "ERR syntax error, expected IDS keyword");
-	for (uint32_t i = r->first; i < r->end && !x->is_error; i++)
-		(void)exec_stream_id(x, i, false, &id);
-	return !x->is_error;
+	return !x->is_error && exec_stream_ids(x, r->first, r->end);
 }
 
 static bool release_one(const struct release *r, struct stream_edit *ed, struct stream_group *g,
 			struct stream_id id)
 {
-	struct stream_entry unused;
 	const struct stream_pending *p = stream_pending_find(g, id);
-	if (!p && !(r->is_forced && stream_find(ed->stream, id, &unused)))
+	if (!p && !(r->is_forced && stream_has_entry(ed->stream, id)))
 		return false;
 	uint64_t count = p ? p->count : 0;
 	if (r->retry_count >= 0)

@@ -133,10 +133,8 @@ static void delete_entries(struct exec *x, bool acknowledges)
 	if (e && acknowledges)
 		d.group = stream_group_find(stream_of(e), stream_arg_name(&x->argv[2]));
 	const bool is_there = acknowledges ? d.group != NULL : e != NULL;
-	for (uint32_t i = d.first; is_there && i < d.end; i++) {
-		if (!exec_stream_id(x, i, false, &id))
-			return;
-	}
+	if (is_there && !exec_stream_ids(x, d.first, d.end))
+		return;
 	mut_stream_open(&d.ed, x->sh, x->db, &k, e);
 	resp_write_array_head(x->reply, d.end - d.first);
 	for (uint32_t i = d.first; i < d.end; i++) {

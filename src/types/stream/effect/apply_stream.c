@@ -17,11 +17,10 @@ static struct stream_name consumer_name(const struct effect *e)
 
 static bool takes_id(const struct stream *s, const struct effect *e)
 {
-	struct stream_entry unused;
 	if (stream_id_compare(e->id, s != NULL ? s->last : STREAM_ID_MIN) > 0)
 		return true;
 	return e->kind == EFFECT_STREAM_INSERT && stream_id_compare(e->id, STREAM_ID_MIN) > 0 &&
-	       !stream_find(s, e->id, &unused);
+	       !stream_has_entry(s, e->id);
 }
 
 static bool add(struct stream_edit *ed, const struct effect *e)

@@ -70,12 +70,6 @@ static void change_consumer(struct feed *f, const struct effect *e, const char *
 	feed_bytes(f, e->value, e->value_len);
 }
 
-static bool has_entry(const struct feed *f, const struct effect *e)
-{
-	struct stream_entry unused;
-	return stream_find(stream_now(f, e), e->id, &unused);
-}
-
 static bool is_released(const struct effect *e)
 {
 	const struct stream_name consumer = { e->value, (uint32_t)e->value_len };
@@ -98,7 +92,7 @@ static void release(struct feed *f, const struct effect *e)
 /* XCLAIM of a deleted entry would remove it from the pending list. */
 static bool set_pending(struct feed *f, const struct effect *e)
 {
-	if (!has_entry(f, e) || e->count > INT64_MAX)
+	if (!stream_has_entry(stream_now(f, e), e->id) || e->count > INT64_MAX)
 		return false;
 	if (is_released(e)) {
 		release(f, e);
@@ -120,7 +114,7 @@ static bool set_pending(struct feed *f, const struct effect *e)
 
 static bool put_idmp(struct feed *f, const struct effect *e)
 {
-	if (!has_entry(f, e))
+	if (!stream_has_entry(stream_now(f, e), e->id))
 		return false;
 	feed_require(f, TYPE_STREAM);
 	feed_command(f, e, feed_optional(f, FEED_XIDMPRECORD), 3);

@@ -69,9 +69,7 @@ static const struct stream_group *next_group(const struct piecemeal *v, const st
 	struct otree_pos pos = otree_lower(&s->groups, &stream_group_type, &name);
 	if (place(v)->has_group && !otree_is_end(pos) && stream_group_find(s, name) != NULL)
 		pos = otree_next(&stream_group_type, pos);
-	if (otree_is_end(pos))
-		return NULL;
-	return *(struct stream_group **)otree_item(&stream_group_type, pos);
+	return otree_is_end(pos) ? NULL : stream_group_at(pos);
 }
 
 static void begin_group(struct checkpoint *c, const struct effect *base,

@@ -36,9 +36,8 @@ static uint64_t count_elements(const struct stream_node *node)
 static void put_node(struct buf *out, struct stream_id first, const struct stream_node *node)
 {
 	enum { MASTER_NUMBERS = 4 };
-	struct buf head;
+	struct buf head = { 0 };
 	uint64_t elements = count_elements(node) + MASTER_NUMBERS;
-	buf_init(&head);
 	put_number(&head, node->live);
 	put_number(&head, node->dead);
 	put_number(&head, node->names);

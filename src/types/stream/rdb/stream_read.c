@@ -3,6 +3,7 @@
  * A stream is built aside, entry by entry and with nodes of its own, and given to the key when all
  * of it was found right. So what is stored is well-formed whatever the bytes were. */
 #include <string.h>
+#include <stdlib.h>
 
 #include "bulkhead/base/mem.h"
 #include "types/stream/rdb/stream-local.h"
@@ -235,16 +236,10 @@ static bool read_pending(struct building *b, struct rdb_reader *r, struct pendin
 
 static struct stream_pending *find_pending(const struct pending *p, struct stream_id id)
 {
-	uint64_t low = 0, high = p->count;
-	while (low < high) {
-		uint64_t middle = low + (high - low) / 2;
-		if (stream_id_compare(p->items[middle].id, id) < 0)
-			low = middle + 1;
-		else
-			high = middle;
-	}
-	bool is_found = low < p->count && stream_id_compare(p->items[low].id, id) == 0;
-	return is_found ? p->items[low].ptr : NULL;
+	const struct stream_item wanted = { .id = id };
+	const struct stream_item *item =
+		bsearch(&wanted, p->items, p->count, sizeof(*item), stream_item_type.compare);
+	return item != NULL ? item->ptr : NULL;
 }
 
 /* Reads an id and gives its entry, which must have no consumer yet, to `c`. */
@@ -430,7 +425,6 @@ bool rdb_stream_read(struct rdb_target *target, uint8_t kind, struct rdb_reader 
 	struct building b = {
 		.target = target, .sh = target->sh, .s = stream_create(target->sh), .kind = kind
 	};
-	buf_init(&b.elements);
 	bool is_good = read_all(&b, r);
 	buf_free(&b.elements);
 	if (is_good)

@@ -87,9 +87,8 @@ void mut_stream_add(struct stream_edit *ed, struct stream_id id, const struct st
 
 bool mut_stream_remove(struct stream_edit *ed, struct stream_id id)
 {
-	struct stream_entry unused;
 	/* Only the first has to be found before it is changed. */
-	if (ed->entry == NULL || (!ed->is_renewed && !stream_find(ed->stream, id, &unused)))
+	if (ed->entry == NULL || (!ed->is_renewed && !stream_has_entry(ed->stream, id)))
 		return false;
 	renew(ed);
 	struct stream *s = ed->stream;
@@ -207,7 +206,7 @@ struct stream_group *mut_group_set(struct stream_edit *ed, struct stream_name na
 void mut_group_advance(struct stream_edit *ed, const struct stream_group *g, struct stream_id last,
 		       int64_t entries_read)
 {
-	(void)set_group(ed, (struct stream_name){ g->name, g->name_len }, last, entries_read, true);
+	(void)set_group(ed, stream_group_name(g), last, entries_read, true);
 }
 
 void mut_group_remove(struct stream_edit *ed, struct stream_group *g)
@@ -271,10 +270,11 @@ void mut_pending_set(struct stream_edit *ed, struct stream_group *g, struct stre
 
 bool mut_pending_remove(struct stream_edit *ed, struct stream_group *g, struct stream_id id)
 {
-	if (stream_pending_find(g, id) == NULL)
+	struct stream_pending *p = stream_pending_find(g, id);
+	if (p == NULL)
 		return false;
 	renew(ed);
-	(void)stream_pending_remove(ed->sh, g, id);
+	stream_pending_remove(ed->sh, g, id, p);
 	if (is_wanted(ed)) {
 		struct effect effect = group_effect(ed, EFFECT_PENDING_REMOVE, g, NULL);
 		effect.id = id;

@@ -42,7 +42,8 @@ void stream_group_remove(struct shard *sh, struct stream *s, struct stream_group
 void stream_consumer_remove(struct shard *sh, struct stream_group *g, struct stream_consumer *c);
 void stream_pending_set(struct shard *sh, struct stream_group *g, struct stream_consumer *c,
 			struct stream_id id, uint64_t time_ms, uint64_t count);
-bool stream_pending_remove(struct shard *sh, struct stream_group *g, struct stream_id id);
+void stream_pending_remove(struct shard *sh, struct stream_group *g, struct stream_id id,
+			   struct stream_pending *p);
 
 struct stream_delivery stream_delivery_of(struct stream_id id, const struct stream_pending *p);
 
@@ -63,8 +64,8 @@ void stream_tell_idmp_record(struct effect *effect, const struct stream_idmp_rec
 
 struct stream_group *stream_group_copy(struct shard *sh, const struct stream_group *from);
 void stream_group_digest(const struct stream_group *g, uint8_t sum[VALUE_DIGEST_BYTES]);
-bool stream_group_check(struct value_check *c, const struct stream_group *g, const char **ret_why);
-void stream_group_emit(struct shard *sh, const struct effect *base, const struct stream_group *g);
+/* For otree_shed() of a tree of struct stream_item: frees what the item points to. */
+void stream_item_free(void *item, void *sh);
 uint64_t stream_group_bytes(const struct shard *sh, const struct stream_group *g);
 
 #endif

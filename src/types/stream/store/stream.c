@@ -194,6 +194,12 @@ bool stream_find(const struct stream *s, struct stream_id id, struct stream_entr
 	return stream_walk_next(&w, ret);
 }
 
+bool stream_has_entry(const struct stream *s, struct stream_id id)
+{
+	struct stream_entry unused;
+	return stream_find(s, id, &unused);
+}
+
 static struct stream_id edge_id(const struct stream *s, bool is_last)
 {
 	struct stream_walk w;

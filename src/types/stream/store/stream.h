@@ -180,6 +180,7 @@ void stream_walk_init(struct stream_walk *w, const struct stream *s, struct stre
 bool stream_walk_next(struct stream_walk *w, struct stream_entry *ret);
 
 bool stream_find(const struct stream *s, struct stream_id id, struct stream_entry *ret);
+bool stream_has_entry(const struct stream *s, struct stream_id id);
 /* Of the first and last entry; 0-0 if there is none. */
 struct stream_id stream_first_id(const struct stream *s);
 struct stream_id stream_last_id(const struct stream *s);
@@ -207,6 +208,16 @@ uint64_t stream_trim_select(const struct stream *s, const struct stream_trim *t,
 	     !otree_is_end(g##_pos) && \
 	     ((g) = *(struct stream_group **)otree_item(&stream_group_type, g##_pos)) != NULL; \
 	     g##_pos = otree_next(&stream_group_type, g##_pos))
+
+static inline struct stream_name stream_group_name(const struct stream_group *g)
+{
+	return (struct stream_name){ g->name, g->name_len };
+}
+
+static inline struct stream_name stream_consumer_name(const struct stream_consumer *c)
+{
+	return (struct stream_name){ c->name, c->name_len };
+}
 
 int stream_name_compare(struct stream_name a, struct stream_name b);
 /* Is it the consumer that holds released entries? */
@@ -236,6 +247,8 @@ void stream_tell_group(struct effect_sink *to, const struct effect *base,
 		       const struct stream_group *g);
 void stream_tell_pending(struct effect_sink *to, const struct effect *base,
 			 const struct stream_group *g, const struct stream_item *item);
+/* All that follows the entries. */
+void stream_tell_rest(struct effect_sink *to, const struct effect *base, const struct stream *s);
 /* The effect is about the group, and about a consumer of it unless that is NULL. */
 void stream_tell_whose(struct effect *effect, const struct stream_group *g,
 		       const struct stream_consumer *c);

@@ -11,59 +11,43 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/tx.h"
+#include "types/zset/store/zset.h"
 
 /* ---- names ----------------------------------------------------------------------------------- */
 
-static int compare_names(const uint8_t *a, uint32_t a_len, const uint8_t *b, uint32_t b_len)
-{
-	uint32_t len = a_len < b_len ? a_len : b_len;
-	int order = len > 0 ? memcmp(a, b, len) : 0;
-	if (order != 0)
-		return order;
-	return a_len < b_len ? -1 : a_len > b_len;
-}
-
 int stream_name_compare(struct stream_name a, struct stream_name b)
 {
-	return compare_names(a.bytes, a.len, b.bytes, b.len);
+	return zset_compare_bytes(a.bytes, a.len, b.bytes, b.len);
 }
 
-static const struct stream_group *group_in(const void *item)
+static struct stream_name group_name_in(const void *item)
 {
-	return *(struct stream_group *const *)item;
+	return stream_group_name(*(struct stream_group *const *)item);
 }
 
-static const struct stream_consumer *consumer_in(const void *item)
+static struct stream_name consumer_name_in(const void *item)
 {
-	return *(struct stream_consumer *const *)item;
+	return stream_consumer_name(*(struct stream_consumer *const *)item);
 }
 
 static int compare_group(const void *item, const void *key)
 {
-	const struct stream_group *g = group_in(item);
-	const struct stream_name *name = key;
-	return compare_names(g->name, g->name_len, name->bytes, name->len);
+	return stream_name_compare(group_name_in(item), *(const struct stream_name *)key);
 }
 
 static int compare_groups(const void *a, const void *b)
 {
-	const struct stream_group *g = group_in(b);
-	const struct stream_name name = { g->name, g->name_len };
-	return compare_group(a, &name);
+	return stream_name_compare(group_name_in(a), group_name_in(b));
 }
 
 static int compare_consumer(const void *item, const void *key)
 {
-	const struct stream_consumer *c = consumer_in(item);
-	const struct stream_name *name = key;
-	return compare_names(c->name, c->name_len, name->bytes, name->len);
+	return stream_name_compare(consumer_name_in(item), *(const struct stream_name *)key);
 }
 
 static int compare_consumers(const void *a, const void *b)
 {
-	const struct stream_consumer *c = consumer_in(b);
-	const struct stream_name name = { c->name, c->name_len };
-	return compare_consumer(a, &name);
+	return stream_name_compare(consumer_name_in(a), consumer_name_in(b));
 }
 
 const struct otree_type stream_group_type = {
@@ -114,8 +98,7 @@ struct stream_pending *stream_pending_find(const struct stream_group *g, struct 
 
 bool stream_consumer_is_released(const struct stream_consumer *c)
 {
-	return stream_name_compare((struct stream_name){ c->name, c->name_len }, STREAM_RELEASED) ==
-	       0;
+	return stream_name_compare(stream_consumer_name(c), STREAM_RELEASED) == 0;
 }
 
 bool stream_is_unread(const struct stream *s, struct stream_id id)
@@ -188,7 +171,7 @@ void stream_group_set_standing(struct shard *sh, struct stream *s, struct stream
 
 void stream_group_remove(struct shard *sh, struct stream *s, struct stream_group *g)
 {
-	const struct stream_name name = { g->name, g->name_len };
+	const struct stream_name name = stream_group_name(g);
 	stream_group_set_standing(sh, s, g, STANDING_UNCHECKED);
 	bool found = otree_remove(sh, &s->groups, &stream_group_type, &name);
 	BH_ASSERT(found);
@@ -208,12 +191,11 @@ struct stream_consumer *stream_consumer_add(struct shard *sh, struct stream_grou
 
 void stream_consumer_remove(struct shard *sh, struct stream_group *g, struct stream_consumer *c)
 {
-	const struct stream_name name = { c->name, c->name_len };
+	const struct stream_name name = stream_consumer_name(c);
 	while (c->pending.count > 0) {
-		struct otree_pos pos = otree_last(&c->pending);
-		const struct stream_item *item = otree_item(&stream_item_type, pos);
-		bool found = stream_pending_remove(sh, g, item->id);
-		BH_ASSERT(found);
+		const struct stream_item *item =
+			otree_item(&stream_item_type, otree_last(&c->pending));
+		stream_pending_remove(sh, g, item->id, item->ptr);
 	}
 	bool found = otree_remove(sh, &g->consumers, &stream_consumer_type, &name);
 	BH_ASSERT(found);
@@ -302,14 +284,11 @@ void stream_pending_set(struct shard *sh, struct stream_group *g, struct stream_
 	}
 }
 
-bool stream_pending_remove(struct shard *sh, struct stream_group *g, struct stream_id id)
+void stream_pending_remove(struct shard *sh, struct stream_group *g, struct stream_id id,
+			   struct stream_pending *p)
 {
-	struct stream_pending *p = stream_pending_find(g, id);
-	if (p == NULL)
-		return false;
 	take_delivery(sh, g, id, p);
 	take_pending(sh, &p->consumer->pending, id);
 	take_pending(sh, &g->pending, id);
 	arena_free(sh, p);
-	return true;
 }

@@ -105,3 +105,16 @@ void stream_tell_pending(struct effect_sink *to, const struct effect *base,
 	effect.count = p->count;
 	to->emit(to, &effect);
 }
+
+void stream_tell_rest(struct effect_sink *to, const struct effect *base, const struct stream *s)
+{
+	const struct stream_group *g;
+	stream_tell_ids(to, base, s);
+	stream_tell_idmp(to, base, s);
+	STREAM_EACH_GROUP (g, s) {
+		stream_tell_group(to, base, g);
+		for (struct otree_pos pos = otree_first(&g->pending); !otree_is_end(pos);
+		     pos = otree_next(&stream_item_type, pos))
+			stream_tell_pending(to, base, g, otree_item(&stream_item_type, pos));
+	}
+}

@@ -31,18 +31,13 @@ static uint64_t blocks(const void *value)
 	return n;
 }
 
-static void free_node(void *item, void *arg)
-{
-	arena_free(arg, ((struct stream_item *)item)->ptr);
-}
-
 /* Frees the last group, or a part of it. */
 static void shed_group(struct shard *sh, struct stream *s, unsigned n)
 {
 	struct stream_group *g = stream_group_at(otree_last(&s->groups));
 	if (!value_ops_stream_group.shed(sh, g, n))
 		return;
-	const struct stream_name name = { g->name, g->name_len };
+	const struct stream_name name = stream_group_name(g);
 	(void)otree_remove(sh, &s->groups, &stream_group_type, &name);
 	arena_free(sh, g);
 }
@@ -54,7 +49,7 @@ static bool shed(struct shard *sh, void *value, unsigned n)
 	tx_touch(sh, &s->state, sizeof(s->state));
 	s->state = STREAM_SHED;
 	while (s->nodes.count > 0 && freed < n)
-		freed += 1 + otree_shed(sh, &s->nodes, &stream_item_type, free_node, sh);
+		freed += 1 + otree_shed(sh, &s->nodes, &stream_item_type, stream_item_free, sh);
 	if (s->nodes.count > 0)
 		return false;
 	if (s->idmp != NULL) {
@@ -186,17 +181,13 @@ static void emit(struct shard *sh, const struct effect *base, const void *value)
 	const struct stream *s = value;
 	struct stream_walk w;
 	struct stream_entry e;
-	struct buf elements;
-	buf_init(&elements);
+	struct buf elements = { 0 };
+
 	stream_walk_init(&w, s, STREAM_ID_MIN, STREAM_ID_MAX, false);
 	while (stream_walk_next(&w, &e))
 		stream_tell_entry(sh->sink, base, &e, &elements);
 	buf_free(&elements);
-	stream_tell_ids(sh->sink, base, s);
-	stream_tell_idmp(sh->sink, base, s);
-	for (struct otree_pos pos = otree_first(&s->groups); !otree_is_end(pos);
-	     pos = otree_next(&stream_group_type, pos))
-		stream_group_emit(sh, base, stream_group_at(pos));
+	stream_tell_rest(sh->sink, base, s);
 }
 
 /* ---- checking -------------------------------------------------------------------------------- */
@@ -286,7 +277,7 @@ static bool check_group(void *item, void *arg)
 {
 	struct check *k = arg;
 	const struct stream_group *g = *(struct stream_group **)item;
-	if (!stream_group_check(k->c, g, &k->why))
+	if (!value_ops_stream_group.check(k->c, g, &k->why))
 		return false;
 	k->quiet_groups += g->standing == STANDING_QUIET;
 	return true;
@@ -405,8 +396,8 @@ static bool stream_defrag(struct defrag *d, void *value)
 		if (defrag_otree(d, &s->groups, &stream_group_type, at, move_item, NULL))
 			c->phase = PHASE_GROUP_PENDING;
 	} else if (c->group < s->groups.count) {
-		struct otree_pos pos = otree_at(&s->groups, &stream_group_type, c->group);
-		step_group(d, *(struct stream_group **)otree_item(&stream_group_type, pos), c);
+		step_group(d, stream_group_at(otree_at(&s->groups, &stream_group_type, c->group)),
+			   c);
 	} else {
 		return true;
 	}

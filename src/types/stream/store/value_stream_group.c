@@ -40,16 +40,16 @@ static uint64_t blocks(const void *value)
 	       otree_blocks(&g->consumers, &stream_consumer_type);
 }
 
-static void free_pending(void *item, void *arg)
+void stream_item_free(void *item, void *sh)
 {
-	arena_free(arg, ((struct stream_item *)item)->ptr);
+	arena_free(sh, ((struct stream_item *)item)->ptr);
 }
 
 /* Frees a leaf of the last consumer's tree, or the consumer; returns the number of blocks. */
 static size_t shed_consumer(struct shard *sh, struct stream_group *g)
 {
 	struct stream_consumer *c = stream_consumer_at(otree_last(&g->consumers));
-	const struct stream_name name = { c->name, c->name_len };
+	const struct stream_name name = stream_consumer_name(c);
 	if (c->pending.count > 0) {
 		(void)otree_shed(sh, &c->pending, &stream_item_type, NULL, NULL);
 		return 1;
@@ -70,7 +70,7 @@ static bool shed(struct shard *sh, void *value, unsigned n)
 	while (g->consumers.count > 0 && freed < n)
 		freed += shed_consumer(sh, g);
 	while (g->consumers.count == 0 && g->pending.count > 0 && freed < n)
-		freed += 1 + otree_shed(sh, &g->pending, &stream_item_type, free_pending, sh);
+		freed += 1 + otree_shed(sh, &g->pending, &stream_item_type, stream_item_free, sh);
 	return g->consumers.count == 0 && g->pending.count == 0;
 }
 
@@ -88,12 +88,6 @@ uint64_t stream_group_bytes(const struct shard *sh, const struct stream_group *g
 		sum += arena_usable(sh, c) + otree_bytes(&c->pending, &stream_item_type);
 	}
 	return sum;
-}
-
-static int compare_by_id(const void *a, const void *b)
-{
-	return stream_id_compare(((const struct stream_item *)a)->id,
-				 ((const struct stream_item *)b)->id);
 }
 
 /* Its pending entries are copied to `items`. */
@@ -134,7 +128,7 @@ struct stream_group *stream_group_copy(struct shard *sh, const struct stream_gro
 		consumers[n] = consumer_copy(sh, stream_consumer_at(pos), items + pending);
 		pending += consumers[n++]->pending.count;
 	}
-	qsort(items, pending, sizeof(*items), compare_by_id);
+	qsort(items, pending, sizeof(*items), stream_item_type.compare);
 	otree_build(sh, &to->pending, &stream_item_type, items, pending);
 	otree_build(sh, &to->consumers, &stream_consumer_type, consumers, n);
 	mem_free(items);
@@ -163,13 +157,6 @@ void stream_group_digest(const struct stream_group *g, uint8_t sum[VALUE_DIGEST_
 		value_digest_next(sum, p->consumer->name, p->consumer->name_len, delivery,
 				  sizeof(delivery));
 	}
-}
-
-void stream_group_emit(struct shard *sh, const struct effect *base, const struct stream_group *g)
-{
-	stream_tell_group(sh->sink, base, g);
-	FOR_EACH_PENDING(pos, &g->pending)
-	stream_tell_pending(sh->sink, base, g, item_at(pos));
 }
 
 /* ---- checking -------------------------------------------------------------------------------- */
@@ -220,8 +207,9 @@ static bool check_consumer(void *arg_item, void *arg)
 	return otree_verify(&c->pending, &stream_item_type, &own, &why);
 }
 
-bool stream_group_check(struct value_check *c, const struct stream_group *g, const char **ret_why)
+static bool check(struct value_check *c, const void *value, const char **ret_why)
 {
+	const struct stream_group *g = value;
 	struct check k = { .c = c, .g = g };
 	const struct otree_check pending = { value_claim_block, check_pending, &k };
 	const struct otree_check consumers = { value_claim_block, check_consumer, &k };
@@ -236,11 +224,6 @@ bool stream_group_check(struct value_check *c, const struct stream_group *g, con
 		return false;
 	bool is_index_whole = g->deliveries.count == 0 || g->deliveries.count == g->pending.count;
 	return (k.pending == g->pending.count && is_index_whole) || g->state != STREAM_ALIVE;
-}
-
-static bool check(struct value_check *c, const void *value, const char **ret_why)
-{
-	return stream_group_check(c, value, ret_why);
 }
 
 const struct value_ops value_ops_stream_group = {
