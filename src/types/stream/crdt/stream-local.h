@@ -5,6 +5,8 @@
 #include "object/object.h"
 #include "types/stream/crdt/stream_object.h"
 #include "types/stream/store/mutate_stream.h"
+#include "object/key.h"
+#include "object/scratch.h"
 
 struct digest;
 struct stream_idmp_facts;
@@ -57,6 +59,17 @@ static inline struct stream_id stream_id_max(struct stream_id a, struct stream_i
 	return stream_id_is_below(a, b) ? b : a;
 }
 
+static inline struct key stream_part_key(const struct replicated_stream *s, enum stream_part part)
+{
+	return object_derive_key(s->o, part, replica_buffer(s->o->r));
+}
+
+static inline void stream_part_drop(const struct replicated_stream *s, enum stream_part part)
+{
+	const struct key k = stream_part_key(s, part);
+	object_drop(s->o, s->derived_db, &k);
+}
+
 static inline struct stream_name stream_name_of(struct slice name)
 {
 	return (struct stream_name){ name.ptr, (uint32_t)name.len };
@@ -92,9 +105,12 @@ void stream_heads_load(struct replicated_stream *s);
 void stream_heads_store(struct replicated_stream *s);
 /* Returns the head for a local write that changes none of its fields. */
 struct stream_head stream_heads_next(const struct replicated_stream *s);
-/* Adds a head in place of those that `seen` covers (NULL: all): its node's, or every node's. */
+/* Stores a head in place of those that `seen` covers (NULL: all): its node's, or every node's. */
 void stream_heads_replace(struct replicated_stream *s, const struct stream_head *head,
 			  const struct vector *seen, bool of_every_node);
+/* Begins a local operation. Also stores the head, if the kind has one. */
+struct buf *stream_op_begin(struct replicated_stream *s, enum stream_op kind,
+			    const struct stream_head *head);
 /* Sets the value's last id, max deleted id and entries-added. Returns true if one changed. */
 bool stream_heads_show(struct replicated_stream *s);
 /* Returns an id above which `seen` covers every entry. */
@@ -132,6 +148,13 @@ bool stream_entries_merge_range(struct replicated_stream *s, struct stream_id lo
 				const struct sides *sides);
 
 /* ---- stream_records.c ---- */
+
+/* For a hash under a derived key. The first returns a copy of the field's value in a new buffer,
+ * empty if there is none. The second removes the field if `value` is empty. */
+struct buf *stream_field_load(const struct replicated_stream *s, const struct key *k,
+			      struct slice field);
+void stream_field_store(const struct replicated_stream *s, const struct key *k, struct slice field,
+			struct slice value);
 
 enum record_table { RECORD_CONSUMER, RECORD_PENDING, RECORD_TABLES };
 
@@ -181,7 +204,6 @@ void stream_limits_write(struct replicated_stream *s, enum stream_part part,
 			 const struct stream_idmp_facts *limits, const struct vector *seen);
 bool stream_limits_merge(struct replicated_stream *s, enum stream_part part, struct slice versions,
 			 const struct sides *sides);
-void stream_limits_drop(struct replicated_stream *s);
 /* Returns true if a client set the limits before version 3, and they have yet to be sent. */
 bool stream_limits_are_unshared(const struct replicated_stream *s);
 /* Gives the value the limits that the registers say, or takes them away. */
@@ -190,12 +212,9 @@ void stream_limits_show(struct replicated_stream *s);
 /* ---- stream_idmp.c ---- */
 
 /* A client's write has set the limits, added a record, or removed one. */
-void stream_idmp_send_limits(struct replicated_stream *s);
-void stream_idmp_send_put(struct replicated_stream *s, const struct effect *e);
-void stream_idmp_send_removal(struct replicated_stream *s, const struct effect *e);
+void stream_idmp_send(struct replicated_stream *s, const struct effect *e);
 /* Sends what this node has kept to itself before version 3. */
 void stream_idmp_share(struct replicated_stream *s);
-void stream_idmp_drop_metadata(struct replicated_stream *s);
 bool stream_idmp_apply(struct replicated_stream *s, enum stream_op kind, struct op *op);
 /* Appends nothing if peers need nothing. */
 void stream_idmp_dump(const struct replicated_stream *s, struct buf *out);

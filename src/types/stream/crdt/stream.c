@@ -20,8 +20,8 @@ static void open_stream(struct replicated_stream *s, struct object *o)
 {
 	*s = (struct replicated_stream){ .o = o, .derived_db = hidden_db(o->db, HIDDEN_DERIVED) };
 	s->seen = replicated_vector(o->sh, o->key->partition);
-	s->versions_key = object_derive_key(o, STREAM_VERSIONS, replica_buffer(o->r));
-	s->marks_key = object_derive_key(o, STREAM_MARKS, replica_buffer(o->r));
+	s->versions_key = stream_part_key(s, STREAM_VERSIONS);
+	s->marks_key = stream_part_key(s, STREAM_MARKS);
 	/* When an overwrite is recorded, the key already has its new value. */
 	struct entry *e = object_data(o);
 	mut_stream_open(&s->data, o->sh, o->data_db, o->key,
@@ -36,7 +36,8 @@ static void drop_metadata(struct replicated_stream *s)
 {
 	object_drop(s->o, s->derived_db, &s->versions_key);
 	stream_groups_drop(s);
-	stream_idmp_drop_metadata(s);
+	for (enum stream_part part = STREAM_LIMITS; part <= STREAM_IDMP_LOSERS; part++)
+		stream_part_drop(s, part);
 	object_drop(s->o, s->o->meta_db, s->o->key);
 }
 
@@ -49,25 +50,11 @@ bool stream_object_was_delivered(struct object *o, struct slice group, struct st
 
 /* ---- recording ---- */
 
-/* Also stores the head, if the kind has one. */
-static struct buf *begin_op(struct replicated_stream *s, enum stream_op kind,
-			    const struct stream_head *head)
-{
-	if (head != NULL) {
-		stream_heads_replace(s, head, NULL, kind == OP_SET_ID);
-		stream_heads_store(s);
-	}
-	struct buf *out = object_op_begin(s->o);
-	wire_put_u8(out, kind);
-	if (head != NULL)
-		wire_put_stream_head(out, head);
-	return out;
-}
-
 static void send_group(struct replicated_stream *s, struct slice name,
 		       const struct stream_head *head)
 {
-	stream_groups_dump_one(s, name, begin_op(s, head != NULL ? OP_DEFINE : OP_GROUP, head));
+	stream_groups_dump_one(s, name,
+			       stream_op_begin(s, head != NULL ? OP_DEFINE : OP_GROUP, head));
 	object_op_end(s->o);
 }
 
@@ -161,7 +148,7 @@ static void record_add(struct replicated_stream *s, const struct effect *e)
 	head.last = e->id;
 	head.added++;
 	stream_entries_record_add(s, e->id);
-	buf_append(begin_op(s, OP_ADD, &head), e->value, e->value_len);
+	buf_append(stream_op_begin(s, OP_ADD, &head), e->value, e->value_len);
 	object_op_end(s->o);
 	/* A group that was set beyond the id skips the entry; peers must not deliver it. */
 	if (!stream_groups_may_be_ahead(s))
@@ -179,7 +166,7 @@ static void record_delete(struct replicated_stream *s, struct stream_id id)
 {
 	struct stream_head head = stream_heads_next(s);
 	head.max_deleted = stream_id_max(head.max_deleted, id);
-	wire_put_stream_id(begin_op(s, OP_DELETE, &head), id);
+	wire_put_stream_id(stream_op_begin(s, OP_DELETE, &head), id);
 	object_op_end(s->o);
 	stream_entries_record_remove(s, id, id);
 	stream_groups_follow(s);
@@ -190,7 +177,7 @@ static void record_trim(struct replicated_stream *s, struct stream_id low)
 	struct stream_id high = stream_first_id(s->data.stream);
 	if (!stream_id_decrement(&high))
 		high = s->data.stream->last;
-	struct buf *out = begin_op(s, OP_TRIM, NULL);
+	struct buf *out = stream_op_begin(s, OP_TRIM, NULL);
 	wire_put_stream_id(out, low);
 	wire_put_stream_id(out, high);
 	object_op_end(s->o);
@@ -201,20 +188,8 @@ static void record_trim(struct replicated_stream *s, struct stream_id low)
 static void record_set_id(struct replicated_stream *s, const struct effect *e)
 {
 	const struct stream_head head = { s->o->sh->tx.fixed_stamp, e->id, e->id2, e->offset };
-	(void)begin_op(s, OP_SET_ID, &head);
+	(void)stream_op_begin(s, OP_SET_ID, &head);
 	object_op_end(s->o);
-}
-
-static void record_idmp(struct replicated_stream *s, const struct effect *e)
-{
-	if (!replicated_uses_version_3(s->o->sh))
-		return;
-	if (e->kind == EFFECT_IDMP_PUT)
-		stream_idmp_send_put(s, e);
-	else if (e->kind == EFFECT_IDMP_REMOVE)
-		stream_idmp_send_removal(s, e);
-	else if (e->count != 0) /* else only its counters have changed */
-		stream_idmp_send_limits(s);
 }
 
 static void record(struct object *o, const struct effect *e)
@@ -251,7 +226,7 @@ static void record(struct object *o, const struct effect *e)
 	case EFFECT_IDMP_SET:
 	case EFFECT_IDMP_PUT:
 	case EFFECT_IDMP_REMOVE:
-		record_idmp(&s, e);
+		stream_idmp_send(&s, e);
 		break;
 	default:
 		break;
@@ -305,7 +280,6 @@ static bool apply(struct object *o, struct op *op)
 	if (kind <= OP_DEFINE) {
 		head = wire_stream_head(in, op->dot);
 		stream_heads_replace(&s, &head, op->seen, kind == OP_SET_ID);
-		stream_heads_store(&s);
 	}
 	if (kind == OP_ADD) {
 		if (!stream_entries_add(&s, head.last, op->dot, wire_take(in, in->left)))
@@ -685,7 +659,6 @@ static bool convert(struct object *o, struct conversion *c)
 	head.max_deleted = s.data.stream->max_deleted;
 	head.added = s.data.stream->added;
 	stream_heads_replace(&s, &head, NULL, true);
-	stream_heads_store(&s);
 	replica_release(o->r, all_buffers);
 	return !has_more;
 }
@@ -707,17 +680,8 @@ static void record_told(struct effect_sink *sink, const struct effect *e)
 static void record_local(struct object *o)
 {
 	struct recording_sink to = { { record_told }, o };
-	const struct stream *s = stream_of(object_data(o));
 	const struct effect base = object_effect(o, EFFECT__NONE);
-	const struct stream_group *g;
-	stream_tell_ids(&to.sink, &base, s);
-	stream_tell_idmp(&to.sink, &base, s);
-	STREAM_EACH_GROUP (g, s) {
-		stream_tell_group(&to.sink, &base, g);
-		for (struct otree_pos pos = otree_first(&g->pending); !otree_is_end(pos);
-		     pos = otree_next(&stream_item_type, pos))
-			stream_tell_pending(&to.sink, &base, g, otree_item(&stream_item_type, pos));
-	}
+	stream_tell_rest(&to.sink, &base, stream_of(object_data(o)));
 }
 
 static bool outlives_removal(const struct effect *e)

@@ -116,26 +116,13 @@ static void add_mark(struct replica *r, struct buf *marks, const struct mark *ad
 /* Returns a copy of the group's marks in a new buffer. */
 static struct buf *load_marks(const struct replicated_stream *s, struct slice name)
 {
-	const struct entry *hash = keyspace_find(s->o->sh, s->derived_db, &s->marks_key);
-	struct buf *marks = replica_buffer(s->o->r);
-	struct hash_item item;
-	if (hash != NULL && hash_find(hash, HASH_EVERY, name.ptr, name.len, &item))
-		buf_append(marks, item.value, item.value_len);
-	return marks;
+	return stream_field_load(s, &s->marks_key, name);
 }
 
 static void store_marks(struct replicated_stream *s, struct slice name, struct slice marks)
 {
-	struct shard *sh = s->o->sh;
-	if (slice_equals(marks, slice_of_buf(load_marks(s, name))))
-		return;
-	struct entry *hash = keyspace_find(sh, s->derived_db, &s->marks_key);
-	if (marks.len == 0)
-		(void)mut_hash_remove(sh, s->derived_db, &s->marks_key, hash, name.ptr, name.len,
-				      REMOVE_DELETED);
-	else
-		(void)mut_hash_set(sh, s->derived_db, &s->marks_key, hash, name.ptr, name.len,
-				   marks.ptr, marks.len, 0, NULL);
+	if (!slice_equals(marks, slice_of_buf(load_marks(s, name))))
+		stream_field_store(s, &s->marks_key, name, marks);
 }
 
 void stream_groups_open_records(struct replicated_stream *s, struct slice name,
@@ -186,8 +173,7 @@ struct stream_group *stream_groups_at(const struct replicated_stream *s, uint64_
 {
 	if (s->data.stream == NULL || rank >= s->data.stream->groups.count)
 		return NULL;
-	const struct otree_pos pos = otree_at(&s->data.stream->groups, &stream_group_type, rank);
-	return *(struct stream_group **)otree_item(&stream_group_type, pos);
+	return stream_group_at(otree_at(&s->data.stream->groups, &stream_group_type, rank));
 }
 
 static bool has_local_pending(const struct replicated_stream *s, const struct stream_group *g)

@@ -11,6 +11,7 @@
 #include "object/key.h"
 #include "object/scratch.h"
 #include "types/stream/crdt/stream-local.h"
+#include "object/op.h"
 
 static struct stream_head *heads_of(const struct buf *b)
 {
@@ -126,6 +127,19 @@ void stream_heads_replace(struct replicated_stream *s, const struct stream_head 
 	for (; kept > 0 && heads[kept - 1].dot > head->dot; kept--)
 		heads[kept] = heads[kept - 1];
 	heads[kept] = *head;
+	stream_heads_store(s);
+}
+
+struct buf *stream_op_begin(struct replicated_stream *s, enum stream_op kind,
+			    const struct stream_head *head)
+{
+	if (head != NULL)
+		stream_heads_replace(s, head, NULL, kind == OP_SET_ID);
+	struct buf *out = object_op_begin(s->o);
+	wire_put_u8(out, kind);
+	if (head != NULL)
+		wire_put_stream_head(out, head);
+	return out;
 }
 
 bool stream_heads_show(struct replicated_stream *s)

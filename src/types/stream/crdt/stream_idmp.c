@@ -70,46 +70,28 @@ struct versions {
 	size_t count;
 };
 
-static struct key losers_key(const struct replicated_stream *s)
-{
-	return object_derive_key(s->o, STREAM_IDMP_LOSERS, replica_buffer(s->o->r));
-}
-
 static void losers_field(const struct stream_idmp_record *r, uint8_t ret[2 * HASH_SHA1_SIZE])
 {
 	hash_sha1(r->producer.bytes, r->producer.len, ret);
 	hash_sha1(r->iid.bytes, r->iid.len, ret + HASH_SHA1_SIZE);
 }
 
-static void drop_losers(struct replicated_stream *s)
-{
-	const struct key k = losers_key(s);
-	object_drop(s->o, s->derived_db, &k);
-}
-
 static void store_losers(struct replicated_stream *s, const struct stream_idmp_record *names,
 			 const struct version *losers, size_t count)
 {
-	struct shard *sh = s->o->sh;
-	const struct key k = losers_key(s);
-	struct entry *hash = keyspace_find(sh, s->derived_db, &k);
+	const struct key k = stream_part_key(s, STREAM_IDMP_LOSERS);
 	uint8_t field[2 * HASH_SHA1_SIZE];
-	struct hash_item unused;
-	if (hash == NULL && count == 0)
+	if (count == 0 && keyspace_find(s->o->sh, s->derived_db, &k) == NULL)
 		return;
 	losers_field(names, field);
-	if (count > 0)
-		(void)mut_hash_set(sh, s->derived_db, &k, hash, field, sizeof(field), losers,
-				   count * sizeof(*losers), 0, NULL);
-	else if (hash_find(hash, HASH_EVERY, field, sizeof(field), &unused))
-		(void)mut_hash_remove(sh, s->derived_db, &k, hash, field, sizeof(field),
-				      REMOVE_DELETED);
+	stream_field_store(s, &k, (struct slice){ field, sizeof(field) },
+			   (struct slice){ (const uint8_t *)losers, count * sizeof(*losers) });
 }
 
 static struct versions load_versions(const struct replicated_stream *s,
 				     const struct stream_idmp_record *names)
 {
-	const struct key k = losers_key(s);
+	const struct key k = stream_part_key(s, STREAM_IDMP_LOSERS);
 	const struct entry *hash = keyspace_find(s->o->sh, s->derived_db, &k);
 	struct buf *all = replica_buffer(s->o->r);
 	struct stream_idmp_record winner;
@@ -144,12 +126,6 @@ static void store_versions(struct replicated_stream *s, const struct versions *v
 	mut_idmp_put(&s->data, &winner);
 }
 
-void stream_idmp_drop_metadata(struct replicated_stream *s)
-{
-	stream_limits_drop(s);
-	drop_losers(s);
-}
-
 /* ---- recording: a local write gets its dot ---- */
 
 /* Writes the stream's limits to a register, and begins the operation that does so on the peers. */
@@ -161,18 +137,14 @@ static struct buf *begin_write(struct replicated_stream *s, enum stream_op kind,
 	stream_limits_write(s, part, &limits, NULL);
 	stream_limits_show(s);
 	const struct stream_head head = stream_heads_next(s);
-	stream_heads_replace(s, &head, NULL, false);
-	stream_heads_store(s);
-	struct buf *op = object_op_begin(s->o);
-	wire_put_u8(op, kind);
-	wire_put_stream_head(op, &head);
+	struct buf *op = stream_op_begin(s, kind, &head);
 	stream_limits_put(op, &limits);
 	return op;
 }
 
-void stream_idmp_send_limits(struct replicated_stream *s)
+static void send_limits(struct replicated_stream *s)
 {
-	drop_losers(s);
+	stream_part_drop(s, STREAM_IDMP_LOSERS);
 	(void)begin_write(s, OP_IDMP_LIMITS, STREAM_LIMITS);
 	object_op_end(s->o);
 }
@@ -188,26 +160,23 @@ static void send_record(struct replicated_stream *s, struct stream_idmp_record r
 	replica_release(s->o->r, buffers);
 }
 
-static struct stream_idmp_record record_of(const struct effect *e)
+void stream_idmp_send(struct replicated_stream *s, const struct effect *e)
 {
-	return (struct stream_idmp_record){ .producer = { e->member, (uint32_t)e->member_len },
-					    .iid = { e->value, (uint32_t)e->value_len },
-					    .id = e->id };
-}
+	const struct stream_idmp_record r = { .producer = { e->member, (uint32_t)e->member_len },
+					      .iid = { e->value, (uint32_t)e->value_len },
+					      .id = e->id };
+	if (!replicated_uses_version_3(s->o->sh))
+		return;
 
-void stream_idmp_send_put(struct replicated_stream *s, const struct effect *e)
-{
-	send_record(s, record_of(e));
-}
-
-void stream_idmp_send_removal(struct replicated_stream *s, const struct effect *e)
-{
-	const struct stream_idmp_record names = record_of(e);
-	store_losers(s, &names, NULL, 0);
-	struct buf *op = object_op_begin(s->o);
-	wire_put_u8(op, OP_IDMP_REMOVE);
-	put_names(op, &names);
-	object_op_end(s->o);
+	if (e->kind == EFFECT_IDMP_PUT) {
+		send_record(s, r);
+	} else if (e->kind == EFFECT_IDMP_REMOVE) {
+		store_losers(s, &r, NULL, 0);
+		put_names(stream_op_begin(s, OP_IDMP_REMOVE, NULL), &r);
+		object_op_end(s->o);
+	} else if (e->count != 0) { /* else only its counters have changed */
+		send_limits(s);
+	}
 }
 
 /* New limits remove the records that peers have from this node, so all of them follow. */
@@ -218,7 +187,7 @@ void stream_idmp_share(struct replicated_stream *s)
 		return;
 	const bool sends_limits = stream_limits_are_unshared(s);
 	if (sends_limits)
-		stream_idmp_send_limits(s);
+		send_limits(s);
 	for (uint64_t i = 0; i < stream_idmp_count(value); i++) {
 		const struct stream_idmp_record r = stream_idmp_at(value, IDMP_BY_NAME, i);
 		if (sends_limits || r.dot == 0)
@@ -281,7 +250,7 @@ static void remove_versions(struct replicated_stream *s, const struct stream_idm
 
 static bool has_seen_all(const struct replicated_stream *s, const struct vector *seen)
 {
-	const struct key k = losers_key(s);
+	const struct key k = stream_part_key(s, STREAM_IDMP_LOSERS);
 	for (uint64_t i = 0; i < stream_idmp_count(s->data.stream); i++) {
 		const uint64_t dot = stream_idmp_at(s->data.stream, IDMP_BY_NAME, i).dot;
 		if (dot == 0 || !vector_covers(seen, dot))
@@ -315,7 +284,6 @@ static bool apply_write(struct replicated_stream *s, enum stream_part part, stru
 	if (!stream_limits_read(&op->payload, op->seen, &limits))
 		return false;
 	stream_heads_replace(s, &head, op->seen, false);
-	stream_heads_store(s);
 	(void)stream_heads_show(s);
 	stream_limits_write(s, part, &limits, op->seen);
 	stream_limits_show(s);

@@ -35,7 +35,7 @@ bool stream_limits_read(struct wire *in, const struct vector *seen, struct strea
 
 struct slice stream_limits_load(const struct replicated_stream *s, enum stream_part part)
 {
-	const struct key k = object_derive_key(s->o, part, replica_buffer(s->o->r));
+	const struct key k = stream_part_key(s, part);
 	const struct entry *e = keyspace_find(s->o->sh, s->derived_db, &k);
 	struct buf *copy = replica_buffer(s->o->r);
 	char digits[24];
@@ -50,18 +50,12 @@ struct slice stream_limits_load(const struct replicated_stream *s, enum stream_p
 static void store(struct replicated_stream *s, enum stream_part part, const struct buf *versions)
 {
 	struct shard *sh = s->o->sh;
-	const struct key k = object_derive_key(s->o, part, replica_buffer(s->o->r));
+	const struct key k = stream_part_key(s, part);
 	if (versions->len == 0)
 		object_drop(s->o, s->derived_db, &k);
 	else
 		(void)mut_string_set(sh, s->derived_db, &k, keyspace_find(sh, s->derived_db, &k),
 				     versions->data, versions->len, TTL_NONE);
-}
-
-void stream_limits_drop(struct replicated_stream *s)
-{
-	store(s, STREAM_LIMITS, &(struct buf){ 0 });
-	store(s, STREAM_LIMITS_USED, &(struct buf){ 0 });
 }
 
 void stream_limits_write(struct replicated_stream *s, enum stream_part part,
@@ -75,8 +69,7 @@ void stream_limits_write(struct replicated_stream *s, enum stream_part part,
 			stream_limits_put(version.dot < limits->dot ? versions : later, &version);
 	}
 	stream_limits_put(versions, limits);
-	if (later->len > 0)
-		buf_append(versions, later->data, later->len);
+	buf_append(versions, later->data, later->len);
 	store(s, part, versions);
 }
 

@@ -70,13 +70,36 @@ static struct stream_id id_of_name(struct slice name)
 
 /* ---- tables ---- */
 
+struct buf *stream_field_load(const struct replicated_stream *s, const struct key *k,
+			      struct slice field)
+{
+	const struct entry *hash = keyspace_find(s->o->sh, s->derived_db, k);
+	struct buf *value = replica_buffer(s->o->r);
+	struct hash_item item;
+	if (hash != NULL && hash_find(hash, HASH_EVERY, field.ptr, field.len, &item))
+		buf_append(value, item.value, item.value_len);
+	return value;
+}
+
+void stream_field_store(const struct replicated_stream *s, const struct key *k, struct slice field,
+			struct slice value)
+{
+	struct shard *sh = s->o->sh;
+	struct entry *hash = keyspace_find(sh, s->derived_db, k);
+	struct hash_item unused;
+	if (value.len > 0)
+		(void)mut_hash_set(sh, s->derived_db, k, hash, field.ptr, field.len, value.ptr,
+				   value.len, 0, NULL);
+	else if (hash != NULL && hash_find(hash, HASH_EVERY, field.ptr, field.len, &unused))
+		(void)mut_hash_remove(sh, s->derived_db, k, hash, field.ptr, field.len,
+				      REMOVE_DELETED);
+}
+
 void stream_records_open(struct group_records *ret, struct replicated_stream *s, struct slice group,
 			 struct slice generations)
 {
 	*ret = (struct group_records){ .s = s, .name = group, .generations = generations };
-	ret->group = s->data.stream != NULL
-			     ? stream_group_find(s->data.stream, stream_name_of(group))
-			     : NULL;
+	ret->group = stream_groups_find(s, group);
 	uint8_t sha[HASH_SHA1_SIZE];
 	struct buf *stem = replica_buffer(s->o->r);
 	hash_sha1(group.ptr, group.len, sha);
@@ -115,29 +138,6 @@ static bool has_record(const struct group_records *g, enum record_table table, s
 	return find_record(g, table, name, &item);
 }
 
-/* Returns a copy in a new buffer; empty if there is no record. */
-static struct slice load(const struct group_records *g, enum record_table table, struct slice name)
-{
-	struct buf *record = replica_buffer(g->s->o->r);
-	struct hash_item item;
-	if (find_record(g, table, name, &item))
-		buf_append(record, item.value, item.value_len);
-	return slice_of_buf(record);
-}
-
-static void store(const struct group_records *g, enum record_table table, struct slice name,
-		  struct slice record)
-{
-	struct shard *sh = g->s->o->sh;
-	struct entry *hash = find_table(g, table);
-	if (record.len > 0)
-		(void)mut_hash_set(sh, g->s->derived_db, &g->key[table], hash, name.ptr, name.len,
-				   record.ptr, record.len, 0, NULL);
-	else if (has_record(g, table, name)) /* not if the entry is from before version 3 */
-		(void)mut_hash_remove(sh, g->s->derived_db, &g->key[table], hash, name.ptr,
-				      name.len, REMOVE_DELETED);
-}
-
 static const struct otree *tree_of(const struct group_records *g, enum record_table table)
 {
 	return table == RECORD_CONSUMER ? &g->group->consumers : &g->group->pending;
@@ -170,19 +170,40 @@ void stream_records_drop(const struct group_records *g)
 
 /* ---- recording ---- */
 
-/* Stores and sends a local write; without a version, a removal. */
+/* Returns false if the value has no such consumer or pending entry. */
+static bool read_value(const struct group_records *g, enum record_table table, struct slice name,
+		       struct version *ret)
+{
+	if (table == RECORD_CONSUMER) {
+		const struct stream_consumer *c =
+			stream_consumer_find(g->group, stream_name_of(name));
+		if (c != NULL)
+			*ret = (struct version){ .time_ms = (uint64_t)c->seen_ms,
+						 .number = (uint64_t)c->active_ms + 1 };
+		return c != NULL;
+	}
+	const struct stream_pending *p = stream_pending_find(g->group, id_of_name(name));
+	if (p != NULL)
+		*ret = (struct version){ .time_ms = p->time_ms,
+					 .number = p->count,
+					 .consumer = { p->consumer->name, p->consumer->name_len } };
+	return p != NULL;
+}
+
+/* Stores and sends what the value has as a local write, or a removal if it has nothing. */
 static void write_record(const struct group_records *g, enum record_table table, struct slice name,
-			 struct version *v, bool is_announced)
+			 bool is_announced)
 {
 	const struct object *o = g->s->o;
 	unsigned buffers = replica_mark(o->r);
 	struct buf *record = replica_buffer(o->r);
-	if (v != NULL) {
-		v->dot = o->sh->tx.fixed_stamp;
-		v->generations = g->generations;
-		put_version(record, v);
+	struct version v;
+	if (read_value(g, table, name, &v)) {
+		v.dot = o->sh->tx.fixed_stamp;
+		v.generations = g->generations;
+		put_version(record, &v);
 	}
-	store(g, table, name, slice_of_buf(record));
+	stream_field_store(g->s, &g->key[table], name, slice_of_buf(record));
 	struct buf *out = object_op_begin(o);
 	wire_put_u8(out, OP_RECORD);
 	wire_put_bytes(out, g->name);
@@ -194,50 +215,13 @@ static void write_record(const struct group_records *g, enum record_table table,
 	replica_release(o->r, buffers);
 }
 
-static struct version version_of_consumer(const struct stream_consumer *c)
-{
-	return (struct version){ .time_ms = (uint64_t)c->seen_ms,
-				 .number = (uint64_t)c->active_ms + 1 };
-}
-
-static struct version version_of_pending(const struct stream_pending *p)
-{
-	return (struct version){ .time_ms = p->time_ms,
-				 .number = p->count,
-				 .consumer = { p->consumer->name, p->consumer->name_len } };
-}
-
-/* Returns false if the value has no such consumer or pending entry. */
-static bool read_value(const struct group_records *g, enum record_table table, struct slice name,
-		       struct version *ret)
-{
-	if (table == RECORD_CONSUMER) {
-		const struct stream_consumer *c =
-			stream_consumer_find(g->group, stream_name_of(name));
-		if (c != NULL)
-			*ret = version_of_consumer(c);
-		return c != NULL;
-	}
-	const struct stream_pending *p = stream_pending_find(g->group, id_of_name(name));
-	if (p != NULL)
-		*ret = version_of_pending(p);
-	return p != NULL;
-}
-
-static void write_from_value(const struct group_records *g, enum record_table table,
-			     struct slice name, bool is_announced)
-{
-	struct version v;
-	write_record(g, table, name, read_value(g, table, name, &v) ? &v : NULL, is_announced);
-}
-
 /* Writes either the records that exist, or those that are missing. */
 static void write_all(const struct group_records *g, enum record_table table, bool is_existing)
 {
 	for (struct wire names = list_names(g, table); names.left > 0;) {
 		const struct slice name = wire_bytes(&names);
 		if (has_record(g, table, name) == is_existing)
-			write_from_value(g, table, name, false);
+			write_record(g, table, name, false);
 	}
 }
 
@@ -277,15 +261,15 @@ void stream_records_share(const struct group_records *g, uint64_t limit)
 		const struct stream_item *item = otree_item(&stream_item_type, pos);
 		if (has_record(g, RECORD_PENDING, name_of_id(&item->id)))
 			continue;
-		write_from_value(g, RECORD_PENDING, name_of_id(&item->id), false);
+		write_record(g, RECORD_PENDING, name_of_id(&item->id), false);
 		left--;
 	}
 }
 
 void stream_records_write_consumer(const struct group_records *g, struct slice name)
 {
-	write_from_value(g, RECORD_CONSUMER, name,
-			 stream_name_compare(stream_name_of(name), STREAM_RELEASED) != 0);
+	write_record(g, RECORD_CONSUMER, name,
+		     stream_name_compare(stream_name_of(name), STREAM_RELEASED) != 0);
 }
 
 /* A consumer without a record would go with its last pending entry. It gets one instead, because
@@ -293,7 +277,7 @@ void stream_records_write_consumer(const struct group_records *g, struct slice n
 void stream_records_write_pending(const struct group_records *g, struct stream_id id)
 {
 	share_consumers(g);
-	write_from_value(g, RECORD_PENDING, name_of_id(&id), false);
+	write_record(g, RECORD_PENDING, name_of_id(&id), false);
 }
 
 void stream_records_renew(const struct group_records *g)
@@ -372,7 +356,7 @@ static void merge_record(const struct group_records *g, enum record_table table,
 {
 	struct replica *r = g->s->o->r;
 	unsigned buffers = replica_mark(r);
-	const struct slice old = load(g, table, name);
+	const struct slice old = slice_of_buf(stream_field_load(g->s, &g->key[table], name));
 	struct buf *merged = replica_buffer(r);
 	struct wire ours = wire_of(old), theirs = wire_of(their_record);
 	struct version a = next_version(&ours), b = next_version(&theirs);
@@ -393,7 +377,7 @@ static void merge_record(const struct group_records *g, enum record_table table,
 	if (!slice_equals(slice_of_buf(merged), old)) {
 		struct wire versions = wire_of(slice_of_buf(merged));
 		const struct version latest = next_version(&versions);
-		store(g, table, name, slice_of_buf(merged));
+		stream_field_store(g->s, &g->key[table], name, slice_of_buf(merged));
 		if (table == RECORD_CONSUMER)
 			show_consumer(g, name, &latest);
 		else
