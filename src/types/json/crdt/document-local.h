@@ -35,6 +35,7 @@
 #include "object/object.h"
 #include "object/scratch.h"
 #include "types/json/store/records.h"
+#include "bulkhead/base/num.h"
 
 /* Part of files. */
 enum record_tag {
@@ -121,12 +122,6 @@ static inline struct json_value wire_text(struct wire *in)
 {
 	const struct slice s = wire_bytes(in);
 	return json_text((const char *)s.ptr, s.len);
-}
-
-static inline int compare_dots(const void *a, const void *b)
-{
-	const uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
-	return (x > y) - (x < y);
 }
 
 /* An empty `last` stands for the end. */

@@ -117,7 +117,7 @@ static bool takes(const struct removal *removal, uint64_t dot)
 	if (removal->dots != NULL && (dot < removal->dots->from || dot >= removal->dots->to))
 		return false;
 	if (kept != NULL &&
-	    bsearch(&dot, kept->data, kept->len / sizeof(dot), sizeof(dot), compare_dots))
+	    bsearch(&dot, kept->data, kept->len / sizeof(dot), sizeof(dot), num_compare_u64))
 		return false;
 	return removal->seen == NULL || vector_covers(removal->seen, dot) ||
 	       FAULT_BREAKS("json.observed_remove");
@@ -219,8 +219,8 @@ static void replace_visible(const struct scope *s, const struct json_item *old,
 
 static int compare_items(const void *a, const void *b)
 {
-	return compare_dots(&((const struct json_item *)a)->dot,
-			    &((const struct json_item *)b)->dot);
+	return num_compare_u64(&((const struct json_item *)a)->dot,
+			       &((const struct json_item *)b)->dot);
 }
 
 /* Moves the values of a slot's items, which are sorted, so that the last is visible. An item that

@@ -201,10 +201,10 @@ static void survey(const struct scope *s, const struct theirs *t, struct buf *do
 			json_item_put(s, &c.item);
 	}
 	(void)require(s->d, s->depth == 0 || !json_next(&c.texts));
-	qsort(dots->data, dots->len / sizeof(uint64_t), sizeof(uint64_t), compare_dots);
+	qsort(dots->data, dots->len / sizeof(uint64_t), sizeof(uint64_t), num_compare_u64);
 	for (size_t at = sizeof(uint64_t); at < dots->len; at += sizeof(uint64_t))
-		(void)require(s->d, compare_dots(dots->data + at - sizeof(uint64_t),
-						 dots->data + at) != 0);
+		(void)require(s->d, num_compare_u64(dots->data + at - sizeof(uint64_t),
+						    dots->data + at) != 0);
 }
 
 static void merge_child(struct children *c, const struct removal *removal)

@@ -329,7 +329,7 @@ struct lowest {
 static void keep_lowest(struct lowest *low)
 {
 	struct written *items = (void *)low->items->data;
-	qsort(items, low->items->len / sizeof(*items), sizeof(*items), compare_dots);
+	qsort(items, low->items->len / sizeof(*items), sizeof(*items), num_compare_u64);
 	if (low->items->len > low->count_max * sizeof(*items)) {
 		low->items->len = low->count_max * sizeof(*items);
 		low->dots.to = items[low->count_max].dot;

@@ -807,8 +807,7 @@ static void name_event(struct object *o, const struct effect *e, unsigned hint)
 		kind = inserts ? OP_LPUSH : OP_LPOP;
 	else if (e->offset + e->count == length)
 		kind = inserts ? OP_RPUSH : OP_RPOP;
-	o->event = events[kind];
-	o->event_class = NOTIFY_LIST;
+	set_event(o, kind);
 }
 
 const struct object_type list_object = {

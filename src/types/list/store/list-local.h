@@ -43,8 +43,8 @@ bool list_pack_takes(const struct shard *sh, const struct pack *pk, uint64_t len
 void list_note_change(struct shard *sh, const struct list *list, uint64_t index);
 /* A list of the pack's elements, whose block it takes over; NULL: of none. */
 struct list *list_create(struct shard *sh, struct pack *pk);
-/* Takes over the block. */
-void list_append_pack(struct shard *sh, struct list *list, struct pack *pk);
+/* A new node behind `prev`, or at the head if that is NULL. Takes over the block. */
+void list_add_node(struct shard *sh, struct list *list, struct list_node *prev, struct pack *pk);
 /* The same at either end, after a pack that is full. */
 void list_push_pack(struct shard *sh, struct list *list, bool at_head, struct pack *pk);
 void list_push(struct shard *sh, struct list *list, bool at_head, const void *bytes, uint64_t len);

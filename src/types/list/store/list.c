@@ -387,9 +387,7 @@ static void join(struct shard *sh, struct list *list, struct list_node *prev,
 	}
 }
 
-/* A new node behind `prev`, or at the head if that is NULL. */
-static struct list_node *add_node(struct shard *sh, struct list *list, struct list_node *prev,
-				  struct pack *pk)
+void list_add_node(struct shard *sh, struct list *list, struct list_node *prev, struct pack *pk)
 {
 	struct list_node *next = prev != NULL ? prev->next : list->first;
 	struct list_node *node = arena_alloc(sh, sizeof(*node));
@@ -398,15 +396,6 @@ static struct list_node *add_node(struct shard *sh, struct list *list, struct li
 	join(sh, list, prev, node);
 	join(sh, list, node, next);
 	list->nodes++;
-	return node;
-}
-
-static struct list_node *add_value(struct shard *sh, struct list *list, struct list_node *prev,
-				   const void *bytes, uint64_t len, bool grows_at_end)
-{
-	struct pack *pk = pack_create(sh, pack_element_bytes(bytes, len), grows_at_end);
-	pack_insert(sh, &pk, NULL, bytes, len, PACK_TIGHT);
-	return add_node(sh, list, prev, pk);
 }
 
 void list_node_set_pack(struct shard *sh, struct list_node *node, struct pack *pk)
@@ -450,13 +439,8 @@ struct list *list_create(struct shard *sh, struct pack *pk)
 	*list = (struct list){ 0 };
 	list_note_change(sh, list, 0); /* the block may have been another list */
 	if (pk != NULL)
-		(void)add_node(sh, list, NULL, pk);
+		list_add_node(sh, list, NULL, pk);
 	return list;
-}
-
-void list_append_pack(struct shard *sh, struct list *list, struct pack *pk)
-{
-	(void)add_node(sh, list, list->last, pk);
 }
 
 static void free_node(struct shard *sh, struct list_node *node)
@@ -574,7 +558,7 @@ void list_push_pack(struct shard *sh, struct list *list, bool at_head, struct pa
 	struct list_node *full = at_head ? list->first : list->last;
 	if (full != NULL)
 		tighten(sh, full);
-	(void)add_node(sh, list, at_head ? NULL : full, pk);
+	list_add_node(sh, list, at_head ? NULL : full, pk);
 }
 
 /* Moves what lies from `at` on to a new node behind this one. */
@@ -587,7 +571,7 @@ static void split(struct shard *sh, struct list *list, struct list_node *node, c
 	uint64_t bytes = (uint64_t)((const uint8_t *)pk + pk->end - at);
 	struct pack *right = pack_create_from(sh, at, bytes, n);
 	remove_in(sh, node, pk->count - n, n);
-	(void)add_node(sh, list, node, right);
+	list_add_node(sh, list, node, right);
 }
 
 /* Between this node and the next. */
@@ -595,12 +579,15 @@ static void insert_behind(struct shard *sh, struct list *list, struct list_node 
 			  const void *bytes, uint64_t len)
 {
 	struct list_node *next = node != NULL ? node->next : list->first;
-	if (node != NULL && list_pack_takes(sh, node->pack, len))
+	if (node != NULL && list_pack_takes(sh, node->pack, len)) {
 		insert_in(sh, node, NULL, bytes, len);
-	else if (next != NULL && list_pack_takes(sh, next->pack, len))
+	} else if (next != NULL && list_pack_takes(sh, next->pack, len)) {
 		insert_in(sh, next, pack_first(next->pack), bytes, len);
-	else
-		(void)add_value(sh, list, node, bytes, len, true);
+	} else {
+		struct pack *pk = pack_create(sh, pack_element_bytes(bytes, len), true);
+		pack_insert(sh, &pk, NULL, bytes, len, PACK_TIGHT);
+		list_add_node(sh, list, node, pk);
+	}
 }
 
 void list_insert(struct shard *sh, struct list *list, struct list_node *node, const uint8_t *at,

@@ -124,7 +124,7 @@ static void *copy(struct shard *sh, const void *value)
 	const struct list *list = value;
 	struct list *to = list_create(sh, NULL);
 	for (const struct list_node *node = list->first; node != NULL; node = node->next)
-		list_append_pack(sh, to, value_copy_pack(sh, node->pack));
+		list_add_node(sh, to, to->last, value_copy_pack(sh, node->pack));
 	to->count = list->count;
 	return to;
 }
