@@ -106,12 +106,11 @@ static void take_order(const uint8_t *question, size_t len)
 	pause_apply(&order);
 }
 
-void drain_answer(unsigned from, const uint8_t *question, size_t len, struct buf *out)
+void drain_answer(const struct relay_question *q)
 {
-	(void)from;
-	take_order(question, len);
+	take_order(q->bytes, q->len);
 	if (!drain(DRAIN_ADMITTED))
-		buf_append_str(out, "draining");
+		buf_append_str(q->answer, "draining");
 }
 
 bool drain_is_complete(const struct relay_result *r)

@@ -18,7 +18,7 @@ enum drain_level {
 bool drain(enum drain_level level);
 
 /* Answers RELAY_PAUSE: with nothing once this proxy's earlier requests have run. */
-void drain_answer(unsigned from, const uint8_t *question, size_t len, struct buf *out);
+void drain_answer(const struct relay_question *q);
 /* The asking proxy's side, for relay_ask_until(). */
 bool drain_is_complete(const struct relay_result *r);
 

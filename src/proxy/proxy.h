@@ -448,6 +448,14 @@ enum dispatch_result {
 
 /* ---- the rest ---- */
 
+/* What another proxy asks this one (control/relay.h). The bytes must be validated. */
+struct relay_question {
+	unsigned from; /* its slot */
+	const uint8_t *bytes;
+	size_t len;
+	struct buf *answer; /* is appended here */
+};
+
 struct proxy {
 	unsigned slot;
 	uint32_t generation;

@@ -156,12 +156,6 @@ void acl_log_from_shard(const struct pending *p, const struct reply_head *head,
 	acl_log_add(p->client, &user, &e);
 }
 
-void acl_log_reset(void)
-{
-	while (!list_empty(&entries))
-		drop(list_container(entries.next, struct node, link));
-}
-
 /* ---- all proxies' entries as one list ---- */
 
 static struct {
@@ -246,25 +240,20 @@ size_t acl_log_collect(const struct buf *answers, unsigned n, const struct acl_e
 
 /* ---- messages ---- */
 
-void acl_log_answer_get(unsigned from, const uint8_t *question, size_t len, struct buf *out)
+void acl_log_answer_get(const struct relay_question *q)
 {
-	(void)from;
-	(void)question;
-	(void)len;
 	list_each (it, &entries) {
 		const struct node *n = list_container(it, struct node, link);
-		if (out->len > RELAY_ANSWER_BYTES / 2)
+		if (q->answer->len > RELAY_ANSWER_BYTES / 2)
 			return;
-		buf_append(out, &n->entry, sizeof(n->entry));
-		buf_append(out, n->bytes.data, n->bytes.len);
+		buf_append(q->answer, &n->entry, sizeof(n->entry));
+		buf_append(q->answer, n->bytes.data, n->bytes.len);
 	}
 }
 
-void acl_log_answer_reset(unsigned from, const uint8_t *question, size_t len, struct buf *out)
+void acl_log_answer_reset(const struct relay_question *q)
 {
-	(void)from;
-	(void)question;
-	(void)len;
-	(void)out;
-	acl_log_reset();
+	(void)q;
+	while (!list_empty(&entries))
+		drop(list_container(entries.next, struct node, link));
 }

@@ -14,6 +14,7 @@
 
 struct client;
 struct pending;
+struct relay_question;
 
 enum acl_log_context { ACL_LOG_TOPLEVEL, ACL_LOG_MULTI, ACL_LOG_LUA };
 
@@ -39,10 +40,9 @@ void acl_log_from_shard(const struct pending *p, const struct reply_head *head,
 /* This proxy's entries and others' answers to RELAY_ACL_LOG_GET, newest first. Result and what it
  * points to are valid until the next call. */
 size_t acl_log_collect(const struct buf *answers, unsigned n, const struct acl_entry **ret);
-void acl_log_reset(void);
 
 /* Messages; see relay.c. */
-void acl_log_answer_get(unsigned from, const uint8_t *question, size_t len, struct buf *out);
-void acl_log_answer_reset(unsigned from, const uint8_t *question, size_t len, struct buf *out);
+void acl_log_answer_get(const struct relay_question *q);
+void acl_log_answer_reset(const struct relay_question *q);
 
 #endif

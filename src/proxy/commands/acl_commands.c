@@ -313,24 +313,16 @@ static void write_entry(struct buf *out, int resp, const struct acl_entry *e)
 	resp_write_int(out, (int64_t)e->updated_ms);
 }
 
-static void log_done(const struct relay_result *r, int resp, struct buf *out)
+static void log_done(const struct relay_result *r)
 {
 	const struct acl_entry *entries;
 	uint64_t max;
 	memcpy(&max, r->question, sizeof(max));
 	size_t n = acl_log_collect(r->answers, r->answer_count, &entries);
 	n = n < max ? n : (size_t)max;
-	resp_write_array_head(out, n);
+	resp_write_array_head(r->reply, n);
 	for (size_t i = 0; i < n; i++)
-		write_entry(out, resp, &entries[i]);
-}
-
-static void reset_done(const struct relay_result *r, int resp, struct buf *out)
-{
-	(void)r;
-	(void)resp;
-	acl_log_reset();
-	resp_write_ok(out);
+		write_entry(r->reply, r->resp, &entries[i]);
 }
 
 void proxy_acl_log(struct client *c, uint32_t argc, const struct arg *argv)
@@ -339,7 +331,7 @@ void proxy_acl_log(struct client *c, uint32_t argc, const struct arg *argv)
 	if (argc > 3) {
 		reply_wrong_subcommand(c, "ACL", &argv[1]);
 	} else if (argc == 3 && arg_is(&argv[2], "reset")) {
-		relay_ask(c, RELAY_ACL_LOG_RESET, NULL, 0, reset_done);
+		relay_apply(c, RELAY_ACL_LOG_RESET, NULL, 0);
 	} else if (argc == 3 && !arg_int(&argv[2], INT64_MIN, INT64_MAX, &max)) {
 		client_error(c, "ERR value is not an integer or out of range");
 	} else {

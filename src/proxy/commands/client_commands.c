@@ -173,17 +173,9 @@ void proxy_client_reply(struct client *c, uint32_t argc, const struct arg *argv)
 	}
 }
 
-static void unblock_done(const struct relay_result *r, int resp, struct buf *out)
+static void unblock_done(const struct relay_result *r)
 {
-	uint64_t sum = 0;
-	(void)resp;
-	for (unsigned i = 0; i < r->answer_count; i++) {
-		uint64_t n = 0;
-		if (r->answers[i].len == sizeof(n))
-			memcpy(&n, r->answers[i].data, sizeof(n));
-		sum += n != 0;
-	}
-	resp_write_int(out, (int64_t)sum);
+	resp_write_int(r->reply, relay_sum(r) != 0);
 }
 
 static void unblock(struct client *c, int64_t id, bool with_error)
@@ -210,11 +202,9 @@ void proxy_client_unblock(struct client *c, uint32_t argc, const struct arg *arg
 
 /* ---- pause ---- */
 
-static void pause_done(const struct relay_result *r, int resp, struct buf *out)
+static void pause_done(const struct relay_result *r)
 {
-	(void)r;
-	(void)resp;
-	resp_write_ok(out);
+	resp_write_ok(r->reply);
 }
 
 void proxy_client_pause(struct client *c, uint32_t argc, const struct arg *argv)

@@ -248,7 +248,7 @@ static void keep_lines(struct buf *text, const uint64_t *ids, size_t n)
 	text->len = kept;
 }
 
-static void list_done(const struct relay_result *r, int resp, struct buf *out)
+static void list_done(const struct relay_result *r)
 {
 	const struct client_filter *f = (const void *)r->question;
 	size_t id_count = (r->question_len - sizeof(*f)) / sizeof(f->ids[0]);
@@ -259,7 +259,7 @@ static void list_done(const struct relay_result *r, int resp, struct buf *out)
 		buf_append(&text, r->answers[i].data, r->answers[i].len);
 	if (r->question_len > filter_bytes(f))
 		keep_lines(&text, f->ids, id_count);
-	resp_write_verbatim(out, resp, "txt", text.data, text.len);
+	resp_write_verbatim(r->reply, r->resp, "txt", text.data, text.len);
 	buf_free(&text);
 }
 
@@ -280,30 +280,20 @@ void proxy_client_list(struct client *c, uint32_t argc, const struct arg *argv)
 
 static uint64_t kill_everywhere(const struct relay_result *r)
 {
-	uint64_t n = client_kill((const void *)r->question, r->client);
-	for (unsigned i = 0; i < r->answer_count; i++) {
-		uint64_t other;
-		if (r->answers[i].len != sizeof(other))
-			continue;
-		memcpy(&other, r->answers[i].data, sizeof(other));
-		n += other;
-	}
-	return n;
+	return client_kill((const void *)r->question, r->client) + relay_sum(r);
 }
 
-static void kill_done(const struct relay_result *r, int resp, struct buf *out)
+static void kill_done(const struct relay_result *r)
 {
-	(void)resp;
-	resp_write_int(out, (int64_t)kill_everywhere(r));
+	resp_write_int(r->reply, (int64_t)kill_everywhere(r));
 }
 
-static void kill_address_done(const struct relay_result *r, int resp, struct buf *out)
+static void kill_address_done(const struct relay_result *r)
 {
-	(void)resp;
 	if (kill_everywhere(r) > 0)
-		resp_write_ok(out);
+		resp_write_ok(r->reply);
 	else
-		resp_write_error(out, "ERR No such client");
+		resp_write_error(r->reply, "ERR No such client");
 }
 
 void proxy_client_kill(struct client *c, uint32_t argc, const struct arg *argv)

@@ -14,7 +14,6 @@
 #include "reply/reply.h"
 #include "routing/route.h"
 #include "session/session.h"
-#include "stats/stats.h"
 
 /* ---- GET ---- */
 
@@ -92,14 +91,6 @@ void proxy_config_rewrite(struct client *c, uint32_t argc, const struct arg *arg
 
 /* ---- RESETSTAT ---- */
 
-static void reset_done(const struct relay_result *r, int resp, struct buf *out)
-{
-	(void)r;
-	(void)resp;
-	stats_reset();
-	resp_write_ok(out);
-}
-
 /* All shards and all other proxies answer, so that what anybody asks next is counted from zero. */
 void proxy_config_resetstat(struct client *c, uint32_t argc, const struct arg *argv)
 {
@@ -116,5 +107,5 @@ void proxy_config_resetstat(struct client *c, uint32_t argc, const struct arg *a
 			return;            /* refused */
 		c->last->is_silent = true; /* the reply is the one that comes behind it */
 	}
-	relay_ask(c, RELAY_STATS_RESET, NULL, 0, reset_done);
+	relay_apply(c, RELAY_STATS_RESET, NULL, 0);
 }

@@ -18,22 +18,22 @@ static uint64_t now_s(void)
 
 /* ---- LATEST, HISTORY ---- */
 
-static void latest_done(const struct relay_result *r, int resp, struct buf *out)
+static void latest_done(const struct relay_result *r)
 {
-	size_t n = 0, at = out->len;
+	size_t n = 0, at = r->reply->len;
 	for (unsigned e = 0; e < LATENCY_EVENT_COUNT; e++) {
 		struct latency_series s;
 		latency_collect((enum latency_event)e, r->answers, r->answer_count, &s);
 		if (s.count == 0)
 			continue;
-		resp_write_array_head(out, 4);
-		resp_write_bulk_str(out, latency_name((enum latency_event)e));
-		resp_write_int(out, (int64_t)s.sample[s.count - 1].second);
-		resp_write_int(out, (int64_t)s.sample[s.count - 1].ms);
-		resp_write_int(out, (int64_t)s.max_ms);
+		resp_write_array_head(r->reply, 4);
+		resp_write_bulk_str(r->reply, latency_name((enum latency_event)e));
+		resp_write_int(r->reply, (int64_t)s.sample[s.count - 1].second);
+		resp_write_int(r->reply, (int64_t)s.sample[s.count - 1].ms);
+		resp_write_int(r->reply, (int64_t)s.max_ms);
 		n++;
 	}
-	resp_insert_head(out, at, resp, '*', n);
+	resp_insert_head(r->reply, at, r->resp, '*', n);
 }
 
 void proxy_latency_latest(struct client *c, uint32_t argc, const struct arg *argv)
@@ -43,16 +43,15 @@ void proxy_latency_latest(struct client *c, uint32_t argc, const struct arg *arg
 	relay_ask(c, RELAY_LATENCY_EVENTS, NULL, 0, latest_done);
 }
 
-static void history_done(const struct relay_result *r, int resp, struct buf *out)
+static void history_done(const struct relay_result *r)
 {
 	struct latency_series s;
-	(void)resp;
 	latency_collect((enum latency_event)r->question[0], r->answers, r->answer_count, &s);
-	resp_write_array_head(out, s.count);
+	resp_write_array_head(r->reply, s.count);
 	for (uint32_t i = 0; i < s.count; i++) {
-		resp_write_array_head(out, 2);
-		resp_write_int(out, (int64_t)s.sample[i].second);
-		resp_write_int(out, (int64_t)s.sample[i].ms);
+		resp_write_array_head(r->reply, 2);
+		resp_write_int(r->reply, (int64_t)s.sample[i].second);
+		resp_write_int(r->reply, (int64_t)s.sample[i].ms);
 	}
 }
 
@@ -71,10 +70,9 @@ void proxy_latency_history(struct client *c, uint32_t argc, const struct arg *ar
 
 /* ---- RESET ---- */
 
-static void reset_done(const struct relay_result *r, int resp, struct buf *out)
+static void reset_done(const struct relay_result *r)
 {
 	uint32_t events, had;
-	(void)resp;
 	memcpy(&events, r->question, sizeof(events));
 	had = latency_forget(events);
 	for (unsigned i = 0; i < r->answer_count; i++) {
@@ -84,7 +82,7 @@ static void reset_done(const struct relay_result *r, int resp, struct buf *out)
 		memcpy(&other, r->answers[i].data, sizeof(other));
 		had |= other;
 	}
-	resp_write_int(out, __builtin_popcount(had & ALL_EVENTS));
+	resp_write_int(r->reply, __builtin_popcount(had & ALL_EVENTS));
 }
 
 void proxy_latency_reset(struct client *c, uint32_t argc, const struct arg *argv)
@@ -100,19 +98,19 @@ void proxy_latency_reset(struct client *c, uint32_t argc, const struct arg *argv
 
 /* ---- GRAPH ---- */
 
-static void graph_done(const struct relay_result *r, int resp, struct buf *out)
+static void graph_done(const struct relay_result *r)
 {
 	struct latency_series s;
 	struct buf text;
 	const char *event = latency_name((enum latency_event)r->question[0]);
 	latency_collect((enum latency_event)r->question[0], r->answers, r->answer_count, &s);
 	if (s.count == 0) {
-		resp_write_errorf(out, "ERR No samples available for event '%s'", event);
+		resp_write_errorf(r->reply, "ERR No samples available for event '%s'", event);
 		return;
 	}
 	buf_init(&text);
 	latency_graph(event, &s, now_s(), &text);
-	resp_write_verbatim(out, resp, "txt", text.data, text.len);
+	resp_write_verbatim(r->reply, r->resp, "txt", text.data, text.len);
 	buf_free(&text);
 }
 
@@ -173,7 +171,7 @@ static void advise(struct buf *text, uint32_t seen)
 	buf_append_str(text, "- INFO bulkhead tells whether a shard was restarted meanwhile.\n");
 }
 
-static void doctor_done(const struct relay_result *r, int resp, struct buf *out)
+static void doctor_done(const struct relay_result *r)
 {
 	struct buf text;
 	uint32_t seen = 0;
@@ -195,7 +193,7 @@ static void doctor_done(const struct relay_result *r, int resp, struct buf *out)
 	else
 		buf_append_str(&text, "No command has taken as long as latency-monitor-threshold "
 				      "since the last reset.\n");
-	resp_write_verbatim(out, resp, "txt", text.data, text.len);
+	resp_write_verbatim(r->reply, r->resp, "txt", text.data, text.len);
 	buf_free(&text);
 }
 

@@ -99,12 +99,11 @@ void proxy_dbsize(struct client *c, uint32_t argc, const struct arg *argv)
 
 /* ---- MONITOR ---- */
 
-static void monitor_done(const struct relay_result *r, int resp, struct buf *out)
+static void monitor_done(const struct relay_result *r)
 {
-	(void)resp;
 	if (r->client)
 		monitor_begin(r->client);
-	resp_write_ok(out);
+	resp_write_ok(r->reply);
 }
 
 /* The others count the MONITOR clients again before this one is told that it is one, so it misses

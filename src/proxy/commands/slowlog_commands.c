@@ -25,16 +25,15 @@ static void write_entry(struct buf *out, const struct slow_entry *e)
 	resp_write_bulk_str(out, e->name);
 }
 
-static void get_done(const struct relay_result *r, int resp, struct buf *out)
+static void get_done(const struct relay_result *r)
 {
 	const struct slow_entry *entries;
 	uint64_t max;
-	(void)resp;
 	memcpy(&max, r->question, sizeof(max));
 	size_t n = slowlog_collect(r->answers, r->answer_count, max, &entries);
-	resp_write_array_head(out, n);
+	resp_write_array_head(r->reply, n);
 	for (size_t i = 0; i < n; i++)
-		write_entry(out, &entries[i]);
+		write_entry(r->reply, &entries[i]);
 }
 
 void proxy_slowlog_get(struct client *c, uint32_t argc, const struct arg *argv)
@@ -48,10 +47,9 @@ void proxy_slowlog_get(struct client *c, uint32_t argc, const struct arg *argv)
 		client_error(c, "ERR count should be greater than or equal to -1");
 }
 
-static void len_done(const struct relay_result *r, int resp, struct buf *out)
+static void len_done(const struct relay_result *r)
 {
-	(void)resp;
-	resp_write_int(out, (int64_t)slowlog_len(r->answers, r->answer_count));
+	resp_write_int(r->reply, (int64_t)slowlog_len(r->answers, r->answer_count));
 }
 
 void proxy_slowlog_len(struct client *c, uint32_t argc, const struct arg *argv)
@@ -61,16 +59,9 @@ void proxy_slowlog_len(struct client *c, uint32_t argc, const struct arg *argv)
 	relay_ask(c, RELAY_SLOWLOG_LEN, NULL, 0, len_done);
 }
 
-static void reset_done(const struct relay_result *r, int resp, struct buf *out)
-{
-	(void)resp;
-	slowlog_reset(r->question, r->question_len);
-	resp_write_ok(out);
-}
-
 void proxy_slowlog_reset(struct client *c, uint32_t argc, const struct arg *argv)
 {
 	(void)argc;
 	(void)argv;
-	relay_ask(c, RELAY_SLOWLOG_RESET, &c->exec_time_us, sizeof(c->exec_time_us), reset_done);
+	relay_apply(c, RELAY_SLOWLOG_RESET, &c->exec_time_us, sizeof(c->exec_time_us));
 }

@@ -182,10 +182,9 @@ static uint64_t pin(uint64_t public_id)
 	return target->id;
 }
 
-static void on_found(const struct relay_result *r, int resp, struct buf *out)
+static void on_found(const struct relay_result *r)
 {
 	struct question q;
-	(void)resp;
 	memcpy(&q, r->question, sizeof(q));
 	uint64_t target = pin(q.redirect); /* it may have moved here before the question began */
 	for (unsigned i = 0; i < r->answer_count; i++) {
@@ -193,7 +192,7 @@ static void on_found(const struct relay_result *r, int resp, struct buf *out)
 			memcpy(&target, r->answers[i].data, sizeof(target));
 	}
 	if (target == 0)
-		resp_write_error(out, NO_SUCH_CLIENT);
+		resp_write_error(r->reply, NO_SUCH_CLIENT);
 	if (target == 0 || !r->client)
 		return;
 	struct tracking_order order = { q.redirect, q.options, q.prefix_count, NULL };

@@ -141,9 +141,13 @@ static void finish(struct question *q)
 {
 	struct buf given[BH_PROXIES_MAX];
 	struct pending *p = q->pending;
-	struct relay_result r = {
-		.client = p->client, .question = q->bytes, .question_len = q->len, .answers = given
-	};
+	struct relay_result r = { .client = p->client,
+				  .kind = q->kind,
+				  .question = q->bytes,
+				  .question_len = q->len,
+				  .answers = given,
+				  .reply = &p->reply,
+				  .resp = p->resp };
 	for (unsigned i = 0; i < BH_PROXIES_MAX; i++) {
 		if (q->answered >> i & 1)
 			given[r.answer_count++] = q->answers[i];
@@ -156,7 +160,7 @@ static void finish(struct question *q)
 	}
 	if (p->client)
 		client_end_wait(p->client, WAIT_ANSWER); /* as CLIENT LIST shall show it */
-	q->done(&r, p->resp, &p->reply);
+	q->done(&r);
 	for (unsigned i = 0; i < BH_PROXIES_MAX; i++)
 		buf_free(&q->answers[i]);
 	mem_free(q);
@@ -203,12 +207,16 @@ static void ask(struct client *c, enum relay_kind kind, const void *question, si
 {
 	BH_ASSERT(sent_len <= len && sent_len <= RELAY_CHUNK_BYTES);
 	bool is_alone = present == 0 && !open_question && list_empty(&waiting);
-	const struct relay_result r = { .client = c, .question = question, .question_len = len };
+	struct relay_result r = { .client = c,
+				  .kind = kind,
+				  .question = question,
+				  .question_len = len,
+				  .resp = c->resp };
 	if (is_alone && (!is_complete || is_complete(&r))) {
-		struct buf *out = client_reply(c);
-		size_t at = out->len;
-		done(&r, c->resp, out);
-		count_error(out, at);
+		r.reply = client_reply(c);
+		size_t at = r.reply->len;
+		done(&r);
+		count_error(r.reply, at);
 		client_reply_end(c);
 		return;
 	}
@@ -250,6 +258,18 @@ void relay_ask(struct client *c, enum relay_kind kind, const void *question, siz
 	ask(c, kind, question, len, len, NULL, done);
 }
 
+static void apply_here(const struct relay_result *r)
+{
+	proxy.relay_hooks->answers[r->kind](
+		&(struct relay_question){ proxy.slot, r->question, r->question_len, NULL });
+	resp_write_ok(r->reply);
+}
+
+void relay_apply(struct client *c, enum relay_kind kind, const void *question, size_t len)
+{
+	relay_ask(c, kind, question, len, apply_here);
+}
+
 void relay_ask_part(struct client *c, enum relay_kind kind, const void *question, size_t len,
 		    size_t sent_len, relay_done_fn done)
 {
@@ -260,6 +280,18 @@ void relay_ask_until(struct client *c, enum relay_kind kind, const void *questio
 		     relay_check_fn is_complete, relay_done_fn done)
 {
 	ask(c, kind, question, len, len, is_complete, done);
+}
+
+uint64_t relay_sum(const struct relay_result *r)
+{
+	uint64_t sum = 0;
+	for (unsigned i = 0; i < r->answer_count; i++) {
+		uint64_t n = 0;
+		if (r->answers[i].len == sizeof(n))
+			memcpy(&n, r->answers[i].data, sizeof(n));
+		sum += n;
+	}
+	return sum;
 }
 
 static void take_answer(const struct control_relay *head, const uint8_t *bytes, size_t len)
@@ -324,8 +356,11 @@ static void answer(const struct control_relay *head, const uint8_t *bytes, size_
 {
 	static struct buf nobody;
 	struct outgoing *o = &outgoing[head->from_slot];
+	const struct relay_question q = { head->from_slot, bytes, len,
+					  head->id != 0 ? &o->bytes : &nobody };
+
 	if (head->id == 0) { /* a notice: nobody waits for the answer */
-		proxy.relay_hooks->answers[head->kind](head->from_slot, bytes, len, &nobody);
+		proxy.relay_hooks->answers[head->kind](&q);
 		buf_clear(&nobody);
 		return;
 	}
@@ -334,7 +369,7 @@ static void answer(const struct control_relay *head, const uint8_t *bytes, size_
 	o->id = head->id;
 	o->sent = 0;
 	buf_clear(&o->bytes);
-	proxy.relay_hooks->answers[head->kind](head->from_slot, bytes, len, &o->bytes);
+	proxy.relay_hooks->answers[head->kind](&q);
 	send_chunk(head->from_slot);
 }
 

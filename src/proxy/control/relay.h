@@ -52,14 +52,9 @@ enum relay_kind {
 	RELAY_KIND_COUNT,
 };
 
-/* At the asked proxy: appends the answer to `out`. `from` is the slot that asks. The bytes come
- * from another process: validate. */
-typedef void (*relay_answer_fn)(unsigned from, const uint8_t *question, size_t len,
-				struct buf *out);
-
 /* The features that handle other proxies' messages; main() sets proxy.relay_hooks. */
 struct relay_hooks {
-	relay_answer_fn answers[RELAY_KIND_COUNT];
+	void (*answers[RELAY_KIND_COUNT])(const struct relay_question *q);
 	/* A new proxy has started in that slot. */
 	void (*peer_started)(unsigned slot);
 	/* Keeps clients from moving between proxies until that monotonic time, or the next call. */
@@ -69,21 +64,30 @@ struct relay_hooks {
 /* What came back. */
 struct relay_result {
 	struct client *client; /* who asked; NULL: the connection is gone meanwhile */
+	enum relay_kind kind;
 	const uint8_t *question;
 	size_t question_len;
 	const struct buf *answers; /* one for each proxy that answered in time */
 	unsigned answer_count;
+	struct buf *reply; /* to the client, in protocol version `resp` */
+	int resp;
 };
-/* At the asking proxy, once: does this proxy's own part and writes the reply to `out`, in protocol
- * version `resp`. Must not run other clients' commands. */
-typedef void (*relay_done_fn)(const struct relay_result *r, int resp, struct buf *out);
+
+/* Adds up the answers that are a u64. */
+uint64_t relay_sum(const struct relay_result *r);
+/* At the asking proxy, once: does this proxy's own part and writes the reply. Must not run other
+ * clients' commands. */
+typedef void (*relay_done_fn)(const struct relay_result *r);
 
 /* Called by a command's handler, as the last thing it does. With no other proxy `done` runs at
  * once. */
 void relay_ask(struct client *c, enum relay_kind kind, const void *question, size_t len,
 	       relay_done_fn done);
-/* The same for a question of any length. Other proxies get its first `sent_len` bytes, at most
- * RELAY_CHUNK_BYTES, and `done` gets all of it. */
+/* The same if the answers are empty, and this proxy ends by doing what the others have done. The
+ * reply is OK. */
+void relay_apply(struct client *c, enum relay_kind kind, const void *question, size_t len);
+/* Like relay_ask(), for a question of any length. Other proxies get its first `sent_len` bytes,
+ * at most RELAY_CHUNK_BYTES, and `done` gets all of it. */
 void relay_ask_part(struct client *c, enum relay_kind kind, const void *question, size_t len,
 		    size_t sent_len, relay_done_fn done);
 /* Like relay_ask(), but `done` runs only when `is_complete` accepts the answers. Until then the

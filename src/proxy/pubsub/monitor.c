@@ -83,12 +83,9 @@ void monitor_detach(struct client *c)
 	changed();
 }
 
-void monitor_answer_recount(unsigned from, const uint8_t *question, size_t len, struct buf *out)
+void monitor_answer_recount(const struct relay_question *q)
 {
-	(void)from;
-	(void)question;
-	(void)len;
-	(void)out;
+	(void)q;
 	monitor_recount();
 }
 
@@ -230,17 +227,16 @@ void monitor_take_called(const uint8_t *payload, size_t len)
 
 /* ---- from other proxies ---- */
 
-void monitor_take_text(unsigned from, const uint8_t *bytes, size_t len, struct buf *out)
+void monitor_take_text(const struct relay_question *q)
 {
-	(void)out;
-	struct buf *b = &partial[from];
-	(void)relay_tell(from, RELAY_MONITOR_TAKEN, NULL, 0);
-	if (b->len + len > MONITOR_BACKLOG_BYTES + RELAY_CHUNK_BYTES) {
-		log_warn("proxy %u sent an unterminated or oversized MONITOR line", from);
+	struct buf *b = &partial[q->from];
+	(void)relay_tell(q->from, RELAY_MONITOR_TAKEN, NULL, 0);
+	if (b->len + q->len > MONITOR_BACKLOG_BYTES + RELAY_CHUNK_BYTES) {
+		log_warn("proxy %u sent an unterminated or oversized MONITOR line", q->from);
 		buf_free(b);
 		return;
 	}
-	buf_append(b, bytes, len);
+	buf_append(b, q->bytes, q->len);
 	size_t whole = b->len;
 	while (whole > 0 && b->data[whole - 1] != '\n')
 		whole--;
@@ -248,13 +244,10 @@ void monitor_take_text(unsigned from, const uint8_t *bytes, size_t len, struct b
 	buf_consume(b, whole);
 }
 
-void monitor_text_taken(unsigned from, const uint8_t *bytes, size_t len, struct buf *out)
+void monitor_text_taken(const struct relay_question *q)
 {
-	(void)bytes;
-	(void)len;
-	(void)out;
-	feeds[from].is_under_way = false;
-	send_lines(from);
+	feeds[q->from].is_under_way = false;
+	send_lines(q->from);
 }
 
 void monitor_peer_started(unsigned slot)

@@ -38,9 +38,9 @@ void monitor_detach(struct client *c);
 void monitor_recount(void);
 
 /* Messages; see relay.c. */
-void monitor_answer_recount(unsigned from, const uint8_t *question, size_t len, struct buf *out);
-void monitor_take_text(unsigned from, const uint8_t *bytes, size_t len, struct buf *out);
-void monitor_text_taken(unsigned from, const uint8_t *bytes, size_t len, struct buf *out);
+void monitor_answer_recount(const struct relay_question *q);
+void monitor_take_text(const struct relay_question *q);
+void monitor_text_taken(const struct relay_question *q);
 void monitor_peer_started(unsigned slot);
 
 /* Tells every MONITOR client about a command that has been run or sent to its shards. */

@@ -89,18 +89,18 @@ void tracking_next_command(struct client *c)
 	decide(c);
 }
 
-void tracking_find_answer(unsigned from, const uint8_t *question, size_t len, struct buf *out)
+void tracking_find_answer(const struct relay_question *q)
 {
 	uint64_t id;
-	if (len < sizeof(id)) {
-		log_warn("proxy %u sent a client lookup without an id", from);
+	if (q->len < sizeof(id)) {
+		log_warn("proxy %u sent a client lookup without an id", q->from);
 		return;
 	}
-	memcpy(&id, question, sizeof(id));
+	memcpy(&id, q->bytes, sizeof(id));
 	struct client *c = client_find_public(id);
 	if (!c)
 		return;
 	c->flags |= CLIENT_IS_TARGET;
 	c->is_pinned = true;
-	buf_append(out, &c->id, sizeof(c->id));
+	buf_append(q->answer, &c->id, sizeof(c->id));
 }

@@ -18,6 +18,7 @@
 
 struct audience;
 struct client;
+struct relay_question;
 
 enum tracking_option {
 	TRACKING_ON = 1u << 0,
@@ -56,7 +57,7 @@ void tracking_next_command(struct client *c);
 
 /* Question of RELAY_CLIENT_FIND, which begins with a client's public id. Its proxy answers
  * with its id. */
-void tracking_find_answer(unsigned from, const uint8_t *question, size_t len, struct buf *out);
+void tracking_find_answer(const struct relay_question *q);
 
 /* ---- invalid.c ---- */
 

@@ -248,23 +248,23 @@ static bool is_filter(const struct client_filter *f, size_t len)
 	       f->is_not[PROPERTY_ID].number <= ids - f->is[PROPERTY_ID].number;
 }
 
-void client_list_answer(unsigned from, const uint8_t *question, size_t len, struct buf *out)
+void client_list_answer(const struct relay_question *q)
 {
-	const struct client_filter *f = (const void *)question;
-	if (!is_filter(f, len)) {
-		log_warn("proxy %u sent a malformed CLIENT LIST request", from);
+	const struct client_filter *f = (const void *)q->bytes;
+	if (!is_filter(f, q->len)) {
+		log_warn("proxy %u sent a malformed CLIENT LIST request", q->from);
 		return;
 	}
-	client_list(f, out);
+	client_list(f, q->answer);
 }
 
-void client_kill_answer(unsigned from, const uint8_t *question, size_t len, struct buf *out)
+void client_kill_answer(const struct relay_question *q)
 {
-	const struct client_filter *f = (const void *)question;
-	if (!is_filter(f, len)) {
-		log_warn("proxy %u sent a malformed CLIENT KILL", from);
+	const struct client_filter *f = (const void *)q->bytes;
+	if (!is_filter(f, q->len)) {
+		log_warn("proxy %u sent a malformed CLIENT KILL", q->from);
 		return;
 	}
 	uint64_t n = client_kill(f, NULL);
-	buf_append(out, &n, sizeof(n));
+	buf_append(q->answer, &n, sizeof(n));
 }

@@ -9,6 +9,7 @@
 #include "bulkhead/command/acl.h"
 
 struct client;
+struct relay_question;
 
 enum client_type {
 	CLIENT_TYPE_NORMAL,
@@ -62,7 +63,7 @@ void client_list(const struct client_filter *f, struct buf *out);
 uint64_t client_kill(const struct client_filter *f, struct client *self);
 
 /* Messages; see relay.c. */
-void client_list_answer(unsigned from, const uint8_t *question, size_t len, struct buf *out);
-void client_kill_answer(unsigned from, const uint8_t *question, size_t len, struct buf *out);
+void client_list_answer(const struct relay_question *q);
+void client_kill_answer(const struct relay_question *q);
 
 #endif

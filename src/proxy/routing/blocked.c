@@ -643,16 +643,16 @@ uint64_t blocked_unblock(const struct unblock_order *order)
 	return 1;
 }
 
-void blocked_unblock_answer(unsigned from, const uint8_t *question, size_t len, struct buf *out)
+void blocked_unblock_answer(const struct relay_question *q)
 {
 	struct unblock_order order;
-	if (len != sizeof(order)) {
-		log_warn("proxy %u sent a malformed CLIENT UNBLOCK", from);
+	if (q->len != sizeof(order)) {
+		log_warn("proxy %u sent a malformed CLIENT UNBLOCK", q->from);
 		return;
 	}
-	memcpy(&order, question, sizeof(order));
+	memcpy(&order, q->bytes, sizeof(order));
 	uint64_t n = blocked_unblock(&order);
-	buf_append(out, &n, sizeof(n));
+	buf_append(q->answer, &n, sizeof(n));
 }
 
 /* The command of one shard stays until the shard has said what became of it. */

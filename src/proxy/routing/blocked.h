@@ -105,6 +105,6 @@ void blocked_expect(struct client *c, uint64_t deadline_ms, uint64_t arrival);
 /* CLIENT UNBLOCK: 1 if the client waits, else 0. A command that its shard has not seen yet counts
  * as waiting, because it would otherwise block after the order to end it. */
 uint64_t blocked_unblock(const struct unblock_order *order);
-void blocked_unblock_answer(unsigned from, const uint8_t *question, size_t len, struct buf *out);
+void blocked_unblock_answer(const struct relay_question *q);
 
 #endif

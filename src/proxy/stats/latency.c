@@ -79,21 +79,17 @@ uint32_t latency_forget(uint32_t events)
 	return had;
 }
 
-void latency_answer_events(unsigned from, const uint8_t *question, size_t len, struct buf *out)
+void latency_answer_events(const struct relay_question *q)
 {
-	(void)from;
-	(void)question;
-	(void)len;
-	buf_append(out, series, sizeof(series));
+	buf_append(q->answer, series, sizeof(series));
 }
 
-void latency_answer_reset(unsigned from, const uint8_t *question, size_t len, struct buf *out)
+void latency_answer_reset(const struct relay_question *q)
 {
 	uint32_t events;
-	(void)from;
-	if (len != sizeof(events))
+	if (q->len != sizeof(events))
 		return;
-	memcpy(&events, question, sizeof(events));
+	memcpy(&events, q->bytes, sizeof(events));
 	events = latency_forget(events);
-	buf_append(out, &events, sizeof(events));
+	buf_append(q->answer, &events, sizeof(events));
 }

@@ -11,6 +11,8 @@
 #include "bulkhead/base/buf.h"
 #include "bulkhead/command/table.h"
 
+struct relay_question;
+
 enum latency_event {
 	LATENCY_COMMAND,      /* a command that is not flagged fast */
 	LATENCY_FAST_COMMAND, /* one that is */
@@ -52,7 +54,7 @@ void latency_collect(enum latency_event event, const struct buf *answers, unsign
 uint32_t latency_forget(uint32_t events);
 
 /* Messages; see relay.c. The question of RESET is a u32 mask of events, its answer a u32 mask. */
-void latency_answer_events(unsigned from, const uint8_t *question, size_t len, struct buf *out);
-void latency_answer_reset(unsigned from, const uint8_t *question, size_t len, struct buf *out);
+void latency_answer_events(const struct relay_question *q);
+void latency_answer_reset(const struct relay_question *q);
 
 #endif

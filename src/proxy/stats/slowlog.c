@@ -194,19 +194,6 @@ void slowlog_several(const struct pending *p)
 		add_sent(p, p->usec, p->line.data, p->line.len);
 }
 
-void slowlog_reset(const uint8_t *question, size_t len)
-{
-	const uint64_t now_us = clock_real_us(); /* the clock may have been set back */
-	uint64_t until_us = 0;
-	if (len == sizeof(until_us))
-		memcpy(&until_us, question, len);
-	list_each_safe (it, &log_entries) {
-		struct node *n = list_container(it, struct node, link);
-		if (until_us == 0 || n->entry.time_us <= until_us || n->entry.time_us > now_us)
-			drop(n);
-	}
-}
-
 /* ---- all proxies' entries as one list ---- */
 
 static struct {
@@ -317,13 +304,12 @@ uint64_t slowlog_len(const struct buf *answers, unsigned n)
 
 /* ---- messages ---- */
 
-void slowlog_answer_get(unsigned from, const uint8_t *question, size_t len, struct buf *out)
+void slowlog_answer_get(const struct relay_question *q)
 {
 	uint64_t max;
-	(void)from;
-	if (len != sizeof(max))
+	if (q->len != sizeof(max))
 		return;
-	memcpy(&max, question, sizeof(max));
+	memcpy(&max, q->bytes, sizeof(max));
 	list_each (it, &log_entries) {
 		const struct node *n = list_container(it, struct node, link);
 		struct packed head = { .id = n->entry.id,
@@ -333,30 +319,33 @@ void slowlog_answer_get(unsigned from, const uint8_t *question, size_t len, stru
 				       .peer_len = (uint32_t)strlen(n->peer) + 1,
 				       .name_len = (uint32_t)strlen(n->name) + 1,
 				       .line_len = (uint32_t)n->line.len };
-		if (max-- == 0 || out->len > RELAY_ANSWER_BYTES / 2)
+		if (max-- == 0 || q->answer->len > RELAY_ANSWER_BYTES / 2)
 			return;
-		buf_append(out, &head, sizeof(head));
-		buf_append(out, n->peer, head.peer_len);
-		buf_append(out, n->name, head.name_len);
-		buf_append(out, n->line.data, n->line.len);
+		buf_append(q->answer, &head, sizeof(head));
+		buf_append(q->answer, n->peer, head.peer_len);
+		buf_append(q->answer, n->name, head.name_len);
+		buf_append(q->answer, n->line.data, n->line.len);
 	}
 }
 
-void slowlog_answer_len(unsigned from, const uint8_t *question, size_t len, struct buf *out)
+void slowlog_answer_len(const struct relay_question *q)
 {
-	(void)from;
-	(void)question;
-	(void)len;
 	list_each (it, &log_entries) {
 		const struct slow_entry *e = &list_container(it, struct node, link)->entry;
-		buf_append(out, &(struct mark){ e->id, e->time_us, e->max_len },
+		buf_append(q->answer, &(struct mark){ e->id, e->time_us, e->max_len },
 			   sizeof(struct mark));
 	}
 }
 
-void slowlog_answer_reset(unsigned from, const uint8_t *question, size_t len, struct buf *out)
+void slowlog_answer_reset(const struct relay_question *q)
 {
-	(void)from;
-	(void)out;
-	slowlog_reset(question, len);
+	const uint64_t now_us = clock_real_us(); /* the clock may have been set back */
+	uint64_t until_us = 0;
+	if (q->len == sizeof(until_us))
+		memcpy(&until_us, q->bytes, q->len);
+	list_each_safe (it, &log_entries) {
+		struct node *n = list_container(it, struct node, link);
+		if (until_us == 0 || n->entry.time_us <= until_us || n->entry.time_us > now_us)
+			drop(n);
+	}
 }

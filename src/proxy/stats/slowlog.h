@@ -63,13 +63,12 @@ size_t slowlog_collect(const struct buf *answers, unsigned n, uint64_t max,
 		       const struct slow_entry **ret);
 /* Their number, given the answers to RELAY_SLOWLOG_LEN. */
 uint64_t slowlog_len(const struct buf *answers, unsigned n);
-/* The question is the sender's exec_time_us. Later entries stay. */
-void slowlog_reset(const uint8_t *question, size_t len);
 
 /* Messages; see relay.c. The question of GET is how many there may be, a u64. */
-void slowlog_answer_get(unsigned from, const uint8_t *question, size_t len, struct buf *out);
-void slowlog_answer_len(unsigned from, const uint8_t *question, size_t len, struct buf *out);
-void slowlog_answer_reset(unsigned from, const uint8_t *question, size_t len, struct buf *out);
+void slowlog_answer_get(const struct relay_question *q);
+void slowlog_answer_len(const struct relay_question *q);
+/* The question is the sender's exec_time_us. Later entries stay. */
+void slowlog_answer_reset(const struct relay_question *q);
 
 /* An entry from a shard, for the client that asked. */
 void slowlog_from_shard(const struct pending *p, const struct reply_head *head,

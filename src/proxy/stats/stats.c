@@ -97,9 +97,10 @@ void stats_count_error(const char *text, size_t len)
 	stats_count_errors(text, len, 1);
 }
 
-void stats_reset(void)
+void stats_answer_reset(const struct relay_question *q)
 {
 	struct proxy_stats *st = proxy_stats(), old = *st;
+	(void)q;
 	*st = (struct proxy_stats){ .connected_clients = old.connected_clients,
 				    .sentinel_clients = old.sentinel_clients,
 				    .blocked_clients = old.blocked_clients,
@@ -132,13 +133,4 @@ void stats_reset(void)
 	memset(&proxy.page->tls, 0, sizeof(proxy.page->tls));
 	memset(&proxy.page->waits, 0, sizeof(proxy.page->waits));
 	memset(ns_rest, 0, sizeof(ns_rest));
-}
-
-void stats_answer_reset(unsigned from, const uint8_t *question, size_t len, struct buf *out)
-{
-	(void)from;
-	(void)question;
-	(void)len;
-	(void)out;
-	stats_reset();
 }

@@ -10,6 +10,7 @@
 
 struct client;
 struct command;
+struct relay_question;
 
 /* This proxy has run `cmd` itself, in `ns` nanoseconds. Returns the microseconds. */
 uint64_t stats_count_command(const struct command *cmd, uint64_t ns);
@@ -30,7 +31,6 @@ void stats_count_errors(const char *text, size_t len, uint64_t n);
 size_t stats_error_code(const char *text, size_t len, const char **ret);
 
 /* CONFIG RESETSTAT: this proxy's part. The question is empty. */
-void stats_reset(void);
-void stats_answer_reset(unsigned from, const uint8_t *question, size_t len, struct buf *out);
+void stats_answer_reset(const struct relay_question *q);
 
 #endif
