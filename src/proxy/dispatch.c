@@ -1,6 +1,7 @@
 /* From a parsed command to the place that runs it: the command table's checks, in Redis' order.
  * dispatch(), at the end, lists the stages. dispatch/window_run.c must know their conditions.
  */
+#include <ctype.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/param.h>
@@ -65,7 +66,7 @@
 #include "stats/stats.h"
 #include "yield.h"
 
-enum { UNKNOWN_NAME_MAX = 128, UNKNOWN_ARGS_MAX = 128, HTTP_LOG_PERIOD_MS = 60000 };
+enum { UNKNOWN_ARGS_MAX = 128, HTTP_LOG_PERIOD_MS = 60000 };
 /* A start from files that takes no longer is a pause to clients, not an error. */
 enum { LOADING_PATIENCE_MS = 1000 };
 /* Some clients match Redis' words. */
@@ -76,7 +77,7 @@ enum { LOADING_PATIENCE_MS = 1000 };
 /* Redis quotes the name and the first arguments, cut, so that the user sees the typing error. */
 static void unknown_command(struct client *c, uint32_t argc, const struct arg *argv)
 {
-	char args[UNKNOWN_ARGS_MAX + UNKNOWN_NAME_MAX + 8];
+	char args[UNKNOWN_ARGS_MAX + ARG_ECHO_MAX + 8];
 	size_t n = 0;
 	args[0] = 0;
 	for (uint32_t i = 1; i < argc && n < UNKNOWN_ARGS_MAX; i++) {
@@ -85,9 +86,8 @@ static void unknown_command(struct client *c, uint32_t argc, const struct arg *a
 		n += (size_t)snprintf(args + n, sizeof(args) - n, "'%.*s' ", len,
 				      (const char *)argv[i].ptr);
 	}
-	int len = argv[0].len < UNKNOWN_NAME_MAX ? (int)argv[0].len : UNKNOWN_NAME_MAX;
-	client_errorf(c, "ERR unknown command '%.*s', with args beginning with: %s", len,
-		      (const char *)argv[0].ptr, args);
+	client_errorf(c, "ERR unknown command '%.*s', with args beginning with: %s",
+		      ARG_ECHO(&argv[0]), args);
 }
 
 static void unknown_subcommand(struct client *c, const struct command *cmd, const struct arg *argv)
@@ -95,12 +95,9 @@ static void unknown_subcommand(struct client *c, const struct command *cmd, cons
 	char name[64];
 	size_t i = 0;
 	for (; cmd->name[i] && i + 1 < sizeof(name); i++)
-		name[i] = (char)(cmd->name[i] >= 'a' && cmd->name[i] <= 'z' ? cmd->name[i] - 32
-									    : cmd->name[i]);
+		name[i] = (char)toupper((unsigned char)cmd->name[i]);
 	name[i] = 0;
-	int len = argv[1].len < UNKNOWN_NAME_MAX ? (int)argv[1].len : UNKNOWN_NAME_MAX;
-	client_errorf(c, "ERR unknown subcommand '%.*s'. Try %s HELP.", len,
-		      (const char *)argv[1].ptr, name);
+	client_errorf(c, "ERR unknown subcommand '%.*s'. Try %s HELP.", ARG_ECHO(&argv[1]), name);
 }
 
 static bool is_quarantined(const struct command *cmd, uint32_t argc, const struct arg *argv)

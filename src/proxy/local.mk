@@ -21,7 +21,6 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/client/hangups.c \
 	src/proxy/client/listeners.c \
 	src/proxy/commands/acl_commands.c \
-	src/proxy/commands/arguments.c \
 	src/proxy/commands/auth.c \
 	src/proxy/commands/client_commands.c \
 	src/proxy/commands/client_list.c \

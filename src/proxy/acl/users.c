@@ -21,8 +21,6 @@
 #include "session/ending.h"
 #include "session/session.h"
 
-enum { NAME_ECHO_MAX = 128 };
-
 static struct {
 	struct user **at;
 	size_t count;

@@ -20,7 +20,7 @@
 #include "routing/route.h"
 #include "session/session.h"
 
-enum { GENPASS_BITS = 256, GENPASS_BITS_MAX = 4096, NAME_ECHO_MAX = 128 };
+enum { GENPASS_BITS = 256, GENPASS_BITS_MAX = 4096 };
 
 void proxy_acl_whoami(struct client *c, uint32_t argc, const struct arg *argv)
 {
@@ -156,9 +156,7 @@ void proxy_acl_cat(struct client *c, uint32_t argc, const struct arg *argv)
 		write_category(c, category);
 		return;
 	}
-	client_errorf(c, "ERR Unknown category '%.*s'",
-		      argv[2].len < NAME_ECHO_MAX ? (int)argv[2].len : NAME_ECHO_MAX,
-		      (const char *)argv[2].ptr);
+	client_errorf(c, "ERR Unknown category '%.*s'", ARG_ECHO(&argv[2]));
 }
 
 void proxy_acl_genpass(struct client *c, uint32_t argc, const struct arg *argv)
@@ -187,13 +185,6 @@ void proxy_acl_genpass(struct client *c, uint32_t argc, const struct arg *argv)
 	client_reply_end(c);
 	explicit_bzero(random, sizeof(random));
 	explicit_bzero(digits, sizeof(digits));
-}
-
-static void unknown_name(struct client *c, const char *kind, const struct arg *name)
-{
-	client_errorf(c, "ERR %s '%.*s' not found", kind,
-		      name->len < NAME_ECHO_MAX ? (int)name->len : NAME_ECHO_MAX,
-		      (const char *)name->ptr);
 }
 
 static void write_verdict(struct client *c, const struct arg *user, enum acl_verdict verdict,
@@ -250,11 +241,11 @@ void proxy_acl_dryrun(struct client *c, uint32_t argc, const struct arg *argv)
 	const struct command *cmd = command_find(argc - 3, argv + 3, &unknown_sub);
 	uint32_t index = 0;
 	if (!user) {
-		unknown_name(c, "User", &argv[2]);
+		client_errorf(c, "ERR User '%.*s' not found", ARG_ECHO(&argv[2]));
 		return;
 	}
 	if (!cmd || unknown_sub) {
-		unknown_name(c, "Command", &argv[3]);
+		client_errorf(c, "ERR Command '%.*s' not found", ARG_ECHO(&argv[3]));
 		return;
 	}
 	if (!command_arity_ok(cmd, argc - 3)) {
@@ -371,7 +362,7 @@ static bool check_rules(struct client *c, uint32_t n, const struct arg *rules,
 		why = acl_user_parse(&u, known->rules.data, known->rules.len, false);
 	if (!why)
 		why = acl_user_apply(&u, n, rules, opens_channels, &blamed);
-	int len = blamed.len < NAME_ECHO_MAX ? (int)blamed.len : NAME_ECHO_MAX;
+	int len = blamed.len < ARG_ECHO_MAX ? (int)blamed.len : ARG_ECHO_MAX;
 	if (why && strcmp(why, ACL_UNMATCHED) == 0)
 		client_errorf(c, "ERR " ACL_UNMATCHED " starting at '%.*s'.", len, blamed.data);
 	else if (why)

@@ -21,7 +21,7 @@
 	"ERR AUTH <password> called without any password configured for the default user. " \
 	"Are you sure your configuration is correct?"
 
-enum { OPTION_ECHO_MAX = 128, COMMON_NAME_MAX = 257 };
+enum { COMMON_NAME_MAX = 257 };
 
 static void set_authenticated(struct client *c, bool on)
 {
@@ -217,10 +217,8 @@ static bool read_hello_options(struct client *c, uint32_t argc, const struct arg
 			o->name = &argv[i + 1];
 			i += 2;
 		} else {
-			int len =
-				argv[i].len < OPTION_ECHO_MAX ? (int)argv[i].len : OPTION_ECHO_MAX;
-			client_errorf(c, "ERR Syntax error in HELLO option '%.*s'", len,
-				      (const char *)argv[i].ptr);
+			client_errorf(c, "ERR Syntax error in HELLO option '%.*s'",
+				      ARG_ECHO(&argv[i]));
 			return false;
 		}
 	}

@@ -77,9 +77,7 @@ void proxy_client_setinfo(struct client *c, uint32_t argc, const struct arg *arg
 	else if (arg_is(attribute, "lib-ver"))
 		field = c->lib_ver;
 	if (!field) {
-		int len = attribute->len < 128 ? (int)attribute->len : 128;
-		client_errorf(c, "ERR Unrecognized option '%.*s'", len,
-			      (const char *)attribute->ptr);
+		client_errorf(c, "ERR Unrecognized option '%.*s'", ARG_ECHO(attribute));
 		return;
 	}
 	const char *name = (const char *)attribute->ptr;

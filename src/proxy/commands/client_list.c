@@ -13,12 +13,10 @@
 #include "reply/reply.h"
 #include "report/client_registry.h"
 
-enum { FILTER_IDS_MAX = 4096, ECHO_MAX = 128 };
+enum { FILTER_IDS_MAX = 4096 };
 _Static_assert(sizeof(struct client_filter) + FILTER_IDS_MAX * sizeof(uint64_t) <=
 		       RELAY_CHUNK_BYTES,
 	       "a question is one message");
-
-#define ECHO(a) (a)->len < ECHO_MAX ? (int)(a)->len : ECHO_MAX, (const char *)(a)->ptr
 
 /* ---- filters; false: an error was answered ---- */
 
@@ -79,7 +77,7 @@ static bool parse_type(struct client *c, const struct arg *a, uint64_t *out)
 	} else if (arg_is(a, "pubsub")) {
 		*out = CLIENT_TYPE_PUBSUB;
 	} else {
-		client_errorf(c, "ERR Unknown client type '%.*s'", ECHO(a));
+		client_errorf(c, "ERR Unknown client type '%.*s'", ARG_ECHO(a));
 		return false;
 	}
 	return true;
@@ -133,7 +131,7 @@ static bool check_letters(struct client *c, const struct arg *a, enum client_pro
 		if (i < ACL_NAME_MAX && memchr(known, a->ptr[i], strlen(known)))
 			continue;
 		client_errorf(c, "ERR Unknown %s found in the %s filter: %.*s",
-			      filter_words[property].name, where, ECHO(a));
+			      filter_words[property].name, where, ARG_ECHO(a));
 		return false;
 	}
 	return true;
@@ -175,7 +173,7 @@ static bool parse_condition(struct parser *p)
 	case PROPERTY_USER:
 		if (users_find(value))
 			return true;
-		client_errorf(p->c, "ERR No such user '%.*s'", ECHO(value));
+		client_errorf(p->c, "ERR No such user '%.*s'", ARG_ECHO(value));
 		return false;
 	case PROPERTY_FLAGS:
 	case PROPERTY_CAPA:

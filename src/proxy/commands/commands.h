@@ -32,11 +32,6 @@ struct client;
 #undef COMMAND
 /* clang-format on */
 
-/* ---- arguments.c ---- */
-
-/* Answers the wrong number of arguments for a subcommand whose arity the table cannot express. */
-void reply_wrong_subcommand(struct client *c, const char *container, const struct arg *sub);
-
 /* ---- auth.c ---- */
 
 /* May the client not run commands before it has given the password? */

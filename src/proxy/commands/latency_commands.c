@@ -9,7 +9,7 @@
 #include "reply/reply.h"
 #include "stats/latency.h"
 
-enum { ALL_EVENTS = (1 << LATENCY_EVENT_COUNT) - 1, EVENT_ECHO_MAX = 128 };
+enum { ALL_EVENTS = (1 << LATENCY_EVENT_COUNT) - 1 };
 
 static uint64_t now_s(void)
 {
@@ -120,9 +120,7 @@ void proxy_latency_graph(struct client *c, uint32_t argc, const struct arg *argv
 	uint8_t question = (uint8_t)event;
 	(void)argc;
 	if (event < 0) {
-		int len = argv[2].len < EVENT_ECHO_MAX ? (int)argv[2].len : EVENT_ECHO_MAX;
-		client_errorf(c, "ERR No samples available for event '%.*s'", len,
-			      (const char *)argv[2].ptr);
+		client_errorf(c, "ERR No samples available for event '%.*s'", ARG_ECHO(&argv[2]));
 		return;
 	}
 	relay_ask(c, RELAY_LATENCY_EVENTS, &question, sizeof(question), graph_done);

@@ -14,8 +14,6 @@
 #include "reply/reply.h"
 #include "session/session.h"
 
-enum { NAME_ECHO_MAX = 128 };
-
 #define NO_SUCH_CLIENT "ERR The client ID you want redirect to does not exist"
 #define NO_SWITCH(what) \
 	"ERR You can't switch " what " before disabling tracking for this client, and then " \
@@ -136,11 +134,6 @@ static uint32_t first_overlapping(const struct tracking_order *order, const stru
 	return first;
 }
 
-static int echo_len(const struct arg *a)
-{
-	return a->len < NAME_ECHO_MAX ? (int)a->len : NAME_ECHO_MAX;
-}
-
 /* A key with two prefixes of one client would be told twice. True: an error was answered. */
 static bool refuses_prefixes(struct client *c, const struct tracking_order *order)
 {
@@ -159,8 +152,7 @@ static bool refuses_prefixes(struct client *c, const struct tracking_order *orde
 			client_errorf(c,
 				      "ERR Prefix '%.*s' overlaps with %s prefix '%.*s'. Prefixes "
 				      "for a single client must not overlap.",
-				      echo_len(p), (const char *)p->ptr, what, echo_len(other),
-				      (const char *)other->ptr);
+				      ARG_ECHO(p), what, ARG_ECHO(other));
 	}
 	mem_free(known);
 	return other != NULL;

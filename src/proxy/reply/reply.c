@@ -109,6 +109,13 @@ void client_errorf(struct client *c, const char *fmt, ...)
 	client_error(c, text);
 }
 
+void reply_wrong_subcommand(struct client *c, const char *container, const struct arg *sub)
+{
+	client_errorf(
+		c, "ERR unknown subcommand or wrong number of arguments for '%.*s'. Try %s HELP.",
+		ARG_ECHO(sub), container);
+}
+
 void reply_ok(struct client *c)
 {
 	resp_write_ok(client_reply(c));

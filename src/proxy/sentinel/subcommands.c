@@ -18,7 +18,7 @@
 
 #define ERR_NO_QUORUM "NOQUORUM This node does not hear failover-quorum members"
 
-enum { ECHO_MAX = 128, HANDOVER_MS = 1000 };
+enum { HANDOVER_MS = 1000 };
 
 static bool has_quorum(const struct topology *t)
 {
@@ -333,8 +333,7 @@ void subcommands_run(struct client *c, uint32_t argc, const struct arg *argv)
 				"see 'bulkheadctl cluster status'");
 	else if (s == subcommands + SUBCOMMANDS)
 		client_errorf(c, "ERR unknown subcommand '%.*s'. Try SENTINEL HELP.",
-			      (int)(argv[1].len < ECHO_MAX ? argv[1].len : ECHO_MAX),
-			      (const char *)argv[1].ptr);
+			      ARG_ECHO(&argv[1]));
 	else if (argc != 2u + s->takes_name)
 		client_errorf(c, "ERR wrong number of arguments for 'sentinel|%s' command",
 			      s->name);
