@@ -17,6 +17,7 @@
 #include "acl/audit.h"
 #include "proxy.h"
 #include "pubsub/pubsub.h"
+#include "reply/reply.h"
 #include "routing/blocked.h"
 #include "session/ending.h"
 #include "session/session.h"
@@ -188,7 +189,7 @@ static struct user *create(const struct arg *name, const struct arg *rules)
 	return u;
 }
 
-static void destroy(struct user *u)
+void users_destroy(struct user *u)
 {
 	free_rights(u);
 	buf_free(&u->rules);
@@ -197,36 +198,68 @@ static void destroy(struct user *u)
 	mem_free(u);
 }
 
+static bool has_costly_pattern(uint32_t n, const struct arg *rules)
+{
+	for (uint32_t i = 0; i < n; i++) {
+		const char *text = (const char *)rules[i].ptr;
+		if (glob_is_too_costly(text, rules[i].len, false) && *text != '>' && *text != '<')
+			return true;
+	}
+	return false;
+}
+
+static bool apply_rules(const struct user *old, uint32_t n, const struct arg *rules,
+			bool opens_channels, struct buf *out)
+{
+	struct acl_user next;
+	struct buf blamed = { 0 };
+	acl_user_init(&next, !old && opens_channels);
+	const char *why =
+		old ? acl_user_parse(&next, old->rules.data, old->rules.len, false) : NULL;
+	if (!why)
+		why = acl_user_apply(&next, n, rules, opens_channels, &blamed);
+	const int len = blamed.len < ARG_ECHO_MAX ? (int)blamed.len : ARG_ECHO_MAX;
+	if (!why)
+		acl_user_describe(&next, out);
+	else if (strcmp(why, ACL_UNMATCHED) == 0)
+		buf_printf(out, "ERR " ACL_UNMATCHED " starting at '%.*s'.", len, blamed.data);
+	else
+		buf_printf(out, "ERR Error in ACL SETUSER modifier '%.*s': %s", len, blamed.data,
+			   why);
+	buf_free(&blamed);
+	acl_user_free(&next);
+	return !why;
+}
+
+bool users_try_rules(const struct arg *name, const struct user *old, uint32_t n,
+		     const struct arg *rules, bool opens_channels, struct buf *out)
+{
+	uint64_t bytes = 0;
+	for (uint32_t i = 0; i < n; i++)
+		bytes += (uint64_t)rules[i].len + 1;
+	if (bytes > ACL_USER_BYTES_MAX)
+		buf_printf(out, "ERR the rules take more than %d bytes", ACL_USER_BYTES_MAX);
+	else if (!acl_is_word(name->ptr, name->len))
+		buf_append_str(out, "ERR Usernames can't contain spaces or null characters");
+	else if (name->len == 0 || name->len > ACL_NAME_MAX)
+		buf_printf(out, "ERR Usernames have 1 to %d bytes", ACL_NAME_MAX);
+	else if (has_costly_pattern(n, rules))
+		buf_append_str(out, ERR_GLOB_TOO_COSTLY);
+	else
+		return apply_rules(old, n, rules, opens_channels, out);
+	return false;
+}
+
 struct user *users_draft(const struct arg *name, const struct user *old, uint32_t n,
 			 const struct arg *rules, bool opens_channels)
 {
-	struct acl_user next;
 	struct buf text = { 0 };
-	uint64_t bytes = 0;
-	for (uint32_t i = 0; i < n; i++) {
-		const char *rule = (const char *)rules[i].ptr;
-		bytes += (uint64_t)rules[i].len + 1;
-		if (bytes > ACL_USER_BYTES_MAX ||
-		    (glob_is_too_costly(rule, rules[i].len, false) && *rule != '>' && *rule != '<'))
-			return NULL;
-	}
-	if (name->len == 0 || name->len > ACL_NAME_MAX || !acl_is_word(name->ptr, name->len))
-		return NULL;
-	acl_user_init(&next, !old && opens_channels);
-	if ((!old || !acl_user_parse(&next, old->rules.data, old->rules.len, false)) &&
-	    !acl_user_apply(&next, n, rules, opens_channels, NULL))
-		acl_user_describe(&next, &text);
-	acl_user_free(&next);
-	const struct arg line = { (const uint8_t *)text.data, (uint32_t)text.len };
-	struct user *u =
-		text.len > 0 && text.len <= ACL_USER_BYTES_MAX ? create(name, &line) : NULL;
+	struct user *u = NULL;
+	if (users_try_rules(name, old, n, rules, opens_channels, &text) &&
+	    text.len <= ACL_USER_BYTES_MAX)
+		u = create(name, &(struct arg){ (const uint8_t *)text.data, (uint32_t)text.len });
 	buf_free(&text);
 	return u;
-}
-
-void users_free_draft(struct user *u)
-{
-	destroy(u);
 }
 
 /* Users between two sets. */
@@ -280,7 +313,7 @@ static void destroy_all(struct user **gone, size_t n)
 	if (n > 0)
 		each_client_whose_user(USER_GOES, lose_user);
 	for (size_t i = 0; i < n; i++)
-		destroy(gone[i]);
+		users_destroy(gone[i]);
 }
 
 /* "user NAME RULES\n" */

@@ -22,11 +22,14 @@ const struct user *users_at(size_t i);
 const struct user *users_find(const struct arg *name);
 const struct user *users_default(void);
 
-/* Returns the user that ACL SETUSER would make of `old`, which may be NULL, without adding it.
- * Returns NULL if the rules are invalid. */
+/* Appends the rules that ACL SETUSER would give to `old`, which may be NULL. If it returns false,
+ * it has appended the command's error instead. */
+bool users_try_rules(const struct arg *name, const struct user *old, uint32_t n,
+		     const struct arg *rules, bool opens_channels, struct buf *out);
+/* Returns the user with those rules, without adding it, or NULL if they are invalid. */
 struct user *users_draft(const struct arg *name, const struct user *old, uint32_t n,
 			 const struct arg *rules, bool opens_channels);
-void users_free_draft(struct user *u);
+void users_destroy(struct user *u);
 
 /* From now on the client is this user's. */
 void users_assign(struct client *c, const struct user *u);

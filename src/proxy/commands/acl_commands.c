@@ -3,7 +3,6 @@
  */
 #include <string.h>
 
-#include "bulkhead/base/glob.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/num.h"
 #include "bulkhead/base/rand.h"
@@ -348,65 +347,18 @@ static void pack_rule(struct buf *packed, const struct arg *rule)
 	users_pack(packed, hash, sizeof(hash));
 }
 
-/* Says what is wrong with the rules as the client has written them. False: an error was answered.
- */
-static bool check_rules(struct client *c, uint32_t n, const struct arg *rules,
-			const struct user *known)
-{
-	const bool opens_channels = proxy.settings.acl_pubsub_default == ACL_PUBSUB_ALLCHANNELS;
-	struct acl_user u;
-	struct buf blamed = { 0 };
-	const char *why = NULL;
-	acl_user_init(&u, !known && opens_channels);
-	if (known)
-		why = acl_user_parse(&u, known->rules.data, known->rules.len, false);
-	if (!why)
-		why = acl_user_apply(&u, n, rules, opens_channels, &blamed);
-	int len = blamed.len < ARG_ECHO_MAX ? (int)blamed.len : ARG_ECHO_MAX;
-	if (why && strcmp(why, ACL_UNMATCHED) == 0)
-		client_errorf(c, "ERR " ACL_UNMATCHED " starting at '%.*s'.", len, blamed.data);
-	else if (why)
-		client_errorf(c, "ERR Error in ACL SETUSER modifier '%.*s': %s", len, blamed.data,
-			      why);
-	buf_free(&blamed);
-	acl_user_free(&u);
-	return !why;
-}
-
-static bool has_costly_pattern(uint32_t n, const struct arg *rules)
-{
-	for (uint32_t i = 0; i < n; i++) {
-		const char *text = (const char *)rules[i].ptr;
-		if (glob_is_too_costly(text, rules[i].len, false) && *text != '>' && *text != '<')
-			return true;
-	}
-	return false;
-}
-
 void proxy_acl_setuser(struct client *c, uint32_t argc, const struct arg *argv)
 {
-	struct buf packed = { 0 };
-	uint64_t bytes = 0;
-	for (uint32_t i = 3; i < argc; i++)
-		bytes += (uint64_t)argv[i].len + 1;
-	if (bytes > ACL_USER_BYTES_MAX) {
-		client_errorf(c, "ERR the rules take more than %d bytes", ACL_USER_BYTES_MAX);
+	const bool opens_channels = proxy.settings.acl_pubsub_default == ACL_PUBSUB_ALLCHANNELS;
+	struct buf packed = { 0 }, text = { 0 };
+	const bool is_valid = users_try_rules(&argv[2], users_find(&argv[2]), argc - 3, argv + 3,
+					      opens_channels, &text);
+	if (!is_valid)
+		client_errorf(c, "%.*s", (int)text.len, text.data);
+	buf_free(&text);
+	if (!is_valid)
 		return;
-	}
-	if (!acl_is_word(argv[2].ptr, argv[2].len)) {
-		client_error(c, "ERR Usernames can't contain spaces or null characters");
-		return;
-	}
-	if (argv[2].len == 0 || argv[2].len > ACL_NAME_MAX) {
-		client_errorf(c, "ERR Usernames have 1 to %d bytes", ACL_NAME_MAX);
-		return;
-	}
-	if (has_costly_pattern(argc - 3, argv + 3)) {
-		client_error(c, ERR_GLOB_TOO_COSTLY);
-		return;
-	}
-	if (!check_rules(c, argc - 3, argv + 3, users_find(&argv[2])))
-		return;
+
 	users_pack(&packed, "setuser", 7);
 	users_pack(&packed, argv[2].ptr, argv[2].len);
 	for (uint32_t i = 3; i < argc; i++)

@@ -1,4 +1,5 @@
 /* AUTH and HELLO: who the client is, and which protocol it speaks. */
+#include <stdio.h>
 #include <string.h>
 
 #include "bulkhead/base/cluster_mode.h"
@@ -196,51 +197,45 @@ static void reply_hello(struct client *c)
 	client_reply_end(c);
 }
 
-/* What HELLO is to do beside choosing the protocol; NULL: not given. */
-struct hello_options {
-	const struct arg *user, *password, *name;
+struct hello {
+	int64_t version;
+	const struct arg *user, *password, *name; /* NULL: not given */
 };
 
-/* False: an error was answered. */
-static bool read_hello_options(struct client *c, uint32_t argc, const struct arg *argv,
-			       struct hello_options *o)
+/* Overwrites what is given. Returns NULL, or the error, which is valid until the next call. */
+static const char *parse_hello(uint32_t argc, const struct arg *argv, struct hello *h)
 {
-	uint32_t i = 2;
-	while (i < argc) {
+	static char text[64 + ARG_ECHO_MAX];
+	const char *error = NULL;
+	if (argc > 1 && !arg_int(&argv[1], INT64_MIN, INT64_MAX, &h->version))
+		return "ERR Protocol version is not an integer or out of range";
+	if (h->version != 2 && h->version != 3)
+		return "NOPROTO unsupported protocol version";
+	for (uint32_t i = 2; i < argc && !error; i++) {
 		if (arg_is(&argv[i], "auth") && argc - i > 2) {
-			o->user = &argv[i + 1];
-			o->password = &argv[i + 2];
-			i += 3;
+			h->user = &argv[++i];
+			h->password = &argv[++i];
 		} else if (arg_is(&argv[i], "setname") && argc - i > 1) {
-			if (!client_check_name(c, &argv[i + 1]))
-				return false;
-			o->name = &argv[i + 1];
-			i += 2;
+			h->name = &argv[++i];
+			error = client_name_refusal(h->name);
 		} else {
-			client_errorf(c, "ERR Syntax error in HELLO option '%.*s'",
-				      ARG_ECHO(&argv[i]));
-			return false;
+			snprintf(text, sizeof(text), "ERR Syntax error in HELLO option '%.*s'",
+				 ARG_ECHO(&argv[i]));
+			error = text;
 		}
 	}
-	return true;
+	return error;
 }
 
 void proxy_hello(struct client *c, uint32_t argc, const struct arg *argv)
 {
-	int64_t version = c->resp;
-	struct hello_options o = { 0 };
-	if (argc > 1) {
-		if (!arg_int(&argv[1], INT64_MIN, INT64_MAX, &version)) {
-			client_error(c, "ERR Protocol version is not an integer or out of range");
-			return;
-		}
-		if (version != 2 && version != 3) {
-			client_error(c, "NOPROTO unsupported protocol version");
-			return;
-		}
+	struct hello h = { .version = c->resp };
+	const char *error = parse_hello(argc, argv, &h);
+	if (error) {
+		client_error(c, error);
+		return;
 	}
-	if (!read_hello_options(c, argc, argv, &o) ||
-	    (o.user && !authenticate(c, o.user, o.password)))
+	if (h.user && !authenticate(c, h.user, h.password))
 		return;
 	if (auth_is_missing(c)) {
 		client_error(c,
@@ -250,9 +245,9 @@ void proxy_hello(struct client *c, uint32_t argc, const struct arg *argv)
 			     "version at the same time");
 		return;
 	}
-	if (o.name)
-		client_set_name(c, o.name);
-	c->resp = (int)version;
+	if (h.name)
+		client_set_name(c, h.name);
+	c->resp = (int)h.version;
 	reply_hello(c);
 }
 
@@ -275,17 +270,7 @@ void forecast_auth(struct forecast *f, uint32_t argc, const struct arg *argv)
 
 void forecast_hello(struct forecast *f, uint32_t argc, const struct arg *argv)
 {
-	int64_t version;
-	const struct arg *login = NULL;
-	if (argc == 1 || !arg_int(&argv[1], 2, 3, &version))
-		return;
-	for (uint32_t i = 2; i < argc; i += 2) {
-		if (arg_is(&argv[i], "auth") && argc - i > 2)
-			login = &argv[++i];
-		else if (!arg_is(&argv[i], "setname") || argc - i < 2 ||
-			 !client_name_is_valid(&argv[i + 1]) || argv[i + 1].len >= CLIENT_NAME_MAX)
-			return;
-	}
-	if (!login || forecast_login(f, &login[0], &login[1]))
-		f->resp = (int)version;
+	struct hello h = { .version = f->resp };
+	if (!parse_hello(argc, argv, &h) && (!h.user || forecast_login(f, h.user, h.password)))
+		f->resp = (int)h.version;
 }

@@ -15,7 +15,8 @@
 
 /* ---- names ---- */
 
-bool client_name_is_valid(const struct arg *name)
+/* A name that CLIENT LIST can show: printable, no blanks. */
+static bool is_printable(const struct arg *name)
 {
 	for (uint32_t i = 0; i < name->len; i++) {
 		if (name->ptr[i] < '!' || name->ptr[i] > '~')
@@ -24,19 +25,13 @@ bool client_name_is_valid(const struct arg *name)
 	return true;
 }
 
-bool client_check_name(struct client *c, const struct arg *name)
+const char *client_name_refusal(const struct arg *name)
 {
-	if (!client_name_is_valid(name)) {
-		client_error(c, "ERR Client names cannot contain spaces, newlines or special "
-				"characters.");
-		return false;
-	}
-	if (name->len >= sizeof(c->name)) {
-		client_errorf(c, "ERR Client names cannot be longer than %zu bytes",
-			      sizeof(c->name) - 1);
-		return false;
-	}
-	return true;
+	_Static_assert(CLIENT_NAME_MAX == 256, "the error names the limit");
+	if (!is_printable(name))
+		return "ERR Client names cannot contain spaces, newlines or special characters.";
+	return name->len < CLIENT_NAME_MAX ? NULL
+					   : "ERR Client names cannot be longer than 255 bytes";
 }
 
 void client_set_name(struct client *c, const struct arg *name)
@@ -47,9 +42,12 @@ void client_set_name(struct client *c, const struct arg *name)
 
 void proxy_client_setname(struct client *c, uint32_t argc, const struct arg *argv)
 {
+	const char *error = client_name_refusal(&argv[2]);
 	(void)argc;
-	if (!client_check_name(c, &argv[2]))
+	if (error) {
+		client_error(c, error);
 		return;
+	}
 	client_set_name(c, &argv[2]);
 	reply_ok(c);
 }
@@ -81,7 +79,7 @@ void proxy_client_setinfo(struct client *c, uint32_t argc, const struct arg *arg
 		return;
 	}
 	const char *name = (const char *)attribute->ptr;
-	if (!client_name_is_valid(value)) {
+	if (!is_printable(value)) {
 		client_errorf(c, "ERR %.*s cannot contain spaces, newlines or special characters.",
 			      (int)attribute->len, name);
 		return;
@@ -219,17 +217,10 @@ void proxy_client_pause(struct client *c, uint32_t argc, const struct arg *argv)
 		client_error(c, "ERR CLIENT PAUSE mode must be WRITE or ALL");
 		return;
 	}
-	if (!arg_int(&argv[2], INT64_MIN, INT64_MAX, &timeout_ms)) {
-		client_error(c, "ERR timeout is not an integer or out of range");
-	} else if (timeout_ms < 0) {
-		client_error(c, "ERR timeout is negative");
-	} else if (timeout_ms > INT64_MAX - now_ms) {
-		client_error(c, "ERR timeout is out of range");
-	} else {
-		order.until_ms = (uint64_t)(now_ms + timeout_ms);
-		relay_ask_until(c, RELAY_PAUSE, &order, sizeof(order), drain_is_complete,
-				pause_done);
-	}
+	if (!client_parse_timeout(c, &argv[2], (uint64_t)now_ms, &timeout_ms))
+		return;
+	order.until_ms = (uint64_t)(now_ms + timeout_ms);
+	relay_ask_until(c, RELAY_PAUSE, &order, sizeof(order), drain_is_complete, pause_done);
 }
 
 void proxy_client_unpause(struct client *c, uint32_t argc, const struct arg *argv)

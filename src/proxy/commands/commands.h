@@ -49,12 +49,16 @@ void auth_end_wait(void);
 
 /* ---- client_commands.c ---- */
 
-/* A name that CLIENT LIST can show: printable, no blanks. */
-bool client_name_is_valid(const struct arg *name);
-/* CLIENT_NAME_MAX is ours. False: an error was answered. */
-bool client_check_name(struct client *c, const struct arg *name);
+/* Returns the error for a name that a client may not have, or NULL. */
+const char *client_name_refusal(const struct arg *name);
 /* It has been checked. */
 void client_set_name(struct client *c, const struct arg *name);
+
+/* ---- connection_commands.c ---- */
+
+/* Reads milliseconds that can be added to `now_ms`. False: an error was answered. */
+bool client_parse_timeout(struct client *c, const struct arg *arg, uint64_t now_ms,
+			  int64_t *ret_ms);
 
 /* ---- for the unit tests ---- */
 

@@ -116,13 +116,13 @@ void proxy_reset(struct client *c, uint32_t argc, const struct arg *argv)
 	client_reply_end(c);
 }
 
-static bool wait_timeout(struct client *c, const struct arg *arg, int64_t *ret_ms)
+bool client_parse_timeout(struct client *c, const struct arg *arg, uint64_t now_ms, int64_t *ret_ms)
 {
 	if (!arg_int(arg, INT64_MIN, INT64_MAX, ret_ms))
 		client_error(c, "ERR timeout is not an integer or out of range");
 	else if (*ret_ms < 0)
 		client_error(c, "ERR timeout is negative");
-	else if (*ret_ms > INT64_MAX - (int64_t)proxy.now_ms)
+	else if (*ret_ms > INT64_MAX - (int64_t)now_ms)
 		client_error(c, "ERR timeout is out of range");
 	else
 		return true;
@@ -137,7 +137,7 @@ void proxy_wait(struct client *c, uint32_t argc, const struct arg *argv)
 		client_error(c, "ERR value is not an integer or out of range");
 		return;
 	}
-	if (!wait_timeout(c, &argv[2], &timeout_ms))
+	if (!client_parse_timeout(c, &argv[2], proxy.now_ms, &timeout_ms))
 		return;
 	struct peer_wait *wait = peer_wait_create(c, replicas, false);
 	if (c->capture || peer_wait_is_over(wait)) {
@@ -173,7 +173,7 @@ void proxy_waitaof(struct client *c, uint32_t argc, const struct arg *argv)
 		client_error(c, refusal);
 		return;
 	}
-	if (!wait_timeout(c, &argv[3], &timeout_ms))
+	if (!client_parse_timeout(c, &argv[3], proxy.now_ms, &timeout_ms))
 		return;
 	if (local > 0 && !proxy.settings.appendonly) {
 		client_error(c, "ERR WAITAOF cannot be used when numlocal is set but appendonly is "

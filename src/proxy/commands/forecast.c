@@ -25,7 +25,7 @@ void forecast_free(struct forecast *f)
 {
 	struct user **all = (struct user **)(void *)f->edited.data;
 	for (size_t i = 0; i < f->edited.len / sizeof(struct user *); i++)
-		users_free_draft(all[i]);
+		users_destroy(all[i]);
 	buf_free(&f->edited);
 }
 
@@ -42,7 +42,7 @@ static void edit_user(struct forecast *f, const struct arg *name, uint32_t n,
 	if (f->user == old)
 		f->user = next;
 	if (edited) {
-		users_free_draft(*edited);
+		users_destroy(*edited);
 		*edited = next;
 	} else {
 		buf_append(&f->edited, (const void *)&next, sizeof(struct user *));
