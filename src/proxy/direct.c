@@ -485,9 +485,7 @@ static bool publish(struct client *c, const struct keyed_call *call)
 	    (kind == CHANNEL_EXACT && others_listen(l, CHANNEL_PATTERN)) || !has_all_messages(l) ||
 	    !message_order_is_idle())
 		return false;
-	uint64_t count = messages_give(kind, s, &argv[1], &argv[2]);
-	resp_write_int(client_reply(c), (int64_t)count);
-	client_reply_end(c);
+	reply_int(c, (int64_t)messages_give(kind, s, &argv[1], &argv[2]));
 	return true;
 }
 

@@ -145,7 +145,7 @@ void acl_log_from_shard(const struct pending *p, const struct reply_head *head,
 	const char *name = command_table[denied.command].name;
 	struct acl_event e = { .reason = ACL_LOG_COMMAND,
 			       .context = ACL_LOG_LUA,
-			       .object = { (const uint8_t *)name, (uint32_t)strlen(name) } };
+			       .object = arg_of_text(name) };
 	if (command_table[denied.command].flags & CMD_NEEDS_RULES) /* scripts cannot call these */
 		e.context = p->command == denied.command ? ACL_LOG_TOPLEVEL : ACL_LOG_MULTI;
 	if (denied.verdict != ACL_DENIED_COMMAND) {

@@ -133,7 +133,7 @@ void audit_refusal(const struct client *c, const struct arg *user, const struct 
 
 void audit_refused_option(const struct client *c, const struct arg *user, const struct command *cmd)
 {
-	const struct arg name = { (const uint8_t *)cmd->name, (uint32_t)strlen(cmd->name) };
+	const struct arg name = arg_of_text(cmd->name);
 	audit_refusal(c, user, &(struct acl_event){ .reason = ACL_LOG_COMMAND, .object = name });
 }
 

@@ -18,13 +18,12 @@ static const struct user *with_rules(struct user *u, const char *rules)
 
 const struct user *sentinel_access_login(const struct arg *name, const struct arg *password)
 {
-	static const struct arg default_name = NAME("default");
 	static struct user admin = { .name = NAME("(sentinel)") };
 	const char *expected = proxy.settings.sentinel_requirepass;
 	uint8_t hash[HASH_SHA256_SIZE];
 	hash_sha256(expected, strlen(expected), hash);
 	const struct acl_user holder = { .passwords = &hash, .password_count = 1 };
-	if (!acl_user_has_password(&holder, password) || acl_compare(name, &default_name) != 0)
+	if (!acl_user_has_password(&holder, password) || !arg_equals(name, "default"))
 		return NULL;
 	return with_rules(&admin, "on +failover +client|list +client|kill");
 }

@@ -405,7 +405,7 @@ static enum acl_verdict judge(const struct client *c, const struct command *cmd,
 static void note(struct client *c, enum acl_verdict verdict, const struct command *cmd,
 		 const struct arg *object)
 {
-	const struct arg name = { (const uint8_t *)cmd->name, (uint32_t)strlen(cmd->name) };
+	const struct arg name = arg_of_text(cmd->name);
 	if (verdict == ACL_DENIED_SORT_BY || verdict == ACL_DENIED_SORT_GET) {
 		audit_refused_option(c, &c->user->name, cmd);
 		return;

@@ -20,6 +20,7 @@
 #include <unistd.h>
 
 #include "bulkhead/base/log.h"
+#include "bulkhead/base/net.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/relay.h"
 #include "bulkhead/net/linger.h"
@@ -110,16 +111,6 @@ static void describe(const struct sockaddr_storage *sa, char *dst, size_t n)
 	}
 }
 
-static bool is_loopback(const struct sockaddr_storage *sa)
-{
-	if (sa->ss_family == AF_INET)
-		return ntohl(((const struct sockaddr_in *)(const void *)sa)->sin_addr.s_addr) >>
-			       24 ==
-		       127;
-	const struct in6_addr *a = &((const struct sockaddr_in6 *)(const void *)sa)->sin6_addr;
-	return IN6_IS_ADDR_LOOPBACK(a) || (IN6_IS_ADDR_V4MAPPED(a) && a->s6_addr[12] == 127);
-}
-
 void accept_take_origin(int fd, char *peer, size_t peer_size)
 {
 	struct relay_origin record;
@@ -202,7 +193,7 @@ static void welcome(int fd, const struct sockaddr_storage *from, int port)
 	if (getsockname(fd, (struct sockaddr *)&own, &len) == 0)
 		describe(&own, connection.local, sizeof(connection.local));
 	describe(connection.is_unix ? &own : from, connection.peer, sizeof(connection.peer));
-	connection.is_local = connection.is_unix || is_loopback(from);
+	connection.is_local = connection.is_unix || net_is_loopback((const void *)from);
 	if (!connection.is_unix)
 		set_options(fd);
 	if (accept_takes_tls(port))

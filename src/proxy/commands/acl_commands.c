@@ -222,11 +222,11 @@ static void dry_run_on_index(struct client *c, const struct user *user, const st
 {
 	const struct command *ask = &command_table[COMMAND_shard_search_dryrun];
 	struct arg *words = mem_alloc((argc + 1) * sizeof(*words));
-	words[0] = (struct arg){ (const uint8_t *)ask->name, (uint32_t)strlen(ask->name) };
+	words[0] = arg_of_text(ask->name);
 	words[1] = user->name;
 	words[2] = (struct arg){ (const uint8_t *)user->selectors.data + user->name.len,
 				 (uint32_t)user->selectors.len - user->name.len };
-	words[3] = (struct arg){ (const uint8_t *)cmd->name, (uint32_t)strlen(cmd->name) };
+	words[3] = arg_of_text(cmd->name);
 	memcpy(words + 4, argv + 3, (argc - 3) * sizeof(*words));
 	if (route(c, ask, argc + 1, words) == DISPATCH_PARK)
 		client_park(c);
@@ -373,7 +373,7 @@ void proxy_acl_deluser(struct client *c, uint32_t argc, const struct arg *argv)
 	users_pack(&packed, "deluser", 7);
 	const size_t head_len = packed.len;
 	for (uint32_t i = 2; i < argc; i++) {
-		if (argv[i].len == 7 && memcmp(argv[i].ptr, "default", 7) == 0) {
+		if (arg_equals(&argv[i], "default")) {
 			client_error(c, "ERR The 'default' user cannot be removed");
 			buf_free(&packed);
 			return;

@@ -2,7 +2,6 @@
 #include "commands/failover_commands.h"
 
 #include <string.h>
-#include <strings.h>
 
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/info/replication.h"
@@ -85,16 +84,10 @@ static const char *parse(uint32_t argc, const struct arg *argv, struct order *o)
 	return NULL;
 }
 
-static bool is_name(const struct arg *given, const char *name)
-{
-	return given->len > 0 && given->len == strlen(name) &&
-	       strncasecmp((const char *)given->ptr, name, given->len) == 0;
-}
-
 static bool has_address(const struct mesh_endpoint *e, const struct order *o)
 {
-	return (is_name(o->host, e->host) || is_name(o->host, e->hostname)) && o->port != 0 &&
-	       (o->port == e->port || o->port == e->tls_port);
+	return o->host->len > 0 && (arg_is(o->host, e->host) || arg_is(o->host, e->hostname)) &&
+	       o->port != 0 && (o->port == e->port || o->port == e->tls_port);
 }
 
 /* Returns the id of the first replica that is up and fits the order, or 0. */

@@ -52,9 +52,9 @@ static void edit_user(struct forecast *f, const struct arg *name, uint32_t n,
 /* A deleted user counts as one that is off. Its connection ends only after EXEC. */
 static void delete_users(struct forecast *f, uint32_t argc, const struct arg *argv)
 {
-	const struct arg reset = arg_of_text("reset"), by_default = arg_of_text("default");
+	const struct arg reset = arg_of_text("reset");
 	for (uint32_t i = 2; i < argc; i++) {
-		if (acl_compare(&argv[i], &by_default) == 0)
+		if (arg_equals(&argv[i], "default"))
 			return;
 	}
 	for (uint32_t i = 2; i < argc; i++) {

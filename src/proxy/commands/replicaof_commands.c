@@ -65,8 +65,7 @@ void replicaof_answer_synced(struct client *c, bool is_now)
 		if (proxy.shards[i].page->log.error != 0)
 			answer = FOLLOWER_WAL_FAILS;
 	}
-	resp_write_int(client_reply(c), answer);
-	client_reply_end(c);
+	reply_int(c, answer);
 }
 
 /* False if an error was answered. */

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "bulkhead/base/clock.h"
+#include "bulkhead/crdt/wire.h"
 #include "bulkhead/resp/writer.h"
 #include "commands.h"
 #include "proxy.h"
@@ -40,8 +41,7 @@ static void kill_slow(struct client *c, bool is_function)
 		killed++;
 	}
 	if (killed > 0) {
-		resp_write_ok(client_reply(c));
-		client_reply_end(c);
+		reply_ok(c);
 	} else if (others > 0) {
 		client_error(c, is_function ? BUSY "SCRIPT KILL or SHUTDOWN NOSAVE."
 					    : BUSY "FUNCTION KILL or SHUTDOWN NOSAVE.");
@@ -68,29 +68,21 @@ void proxy_function_kill(struct client *c, uint32_t argc, const struct arg *argv
 
 static void write_line(struct buf *b, const struct script_words *s)
 {
-	uint32_t at = 0, len;
+	struct wire in = wire_of((struct slice){ (const uint8_t *)s->line, SCRIPT_LINE_MAX });
 	resp_write_array_head(b, s->argc);
 	for (uint32_t i = 0; i < s->argc; i++) {
-		memcpy(&len, s->line + at, sizeof(len));
-		resp_write_bulk(b, s->line + at + sizeof(len), len);
-		at += (uint32_t)sizeof(len) + len;
+		const struct slice word = wire_section(&in);
+		resp_write_bulk(b, word.ptr, word.len);
 	}
 }
 
 /* A worker writes it: does it hold what it says? */
 static bool is_sound(const struct script_words *s)
 {
-	uint64_t at = 0;
-	uint32_t len;
-	for (uint32_t i = 0; i < s->argc; i++) {
-		if (at + sizeof(len) > SCRIPT_LINE_MAX)
-			return false;
-		memcpy(&len, s->line + at, sizeof(len));
-		at += sizeof(len) + (uint64_t)len;
-		if (at > SCRIPT_LINE_MAX)
-			return false;
-	}
-	return s->name_len <= SCRIPT_NAME_MAX;
+	struct wire in = wire_of((struct slice){ (const uint8_t *)s->line, SCRIPT_LINE_MAX });
+	for (uint32_t i = 0; i < s->argc && !in.is_bad; i++)
+		(void)wire_section(&in);
+	return !in.is_bad && s->name_len <= SCRIPT_NAME_MAX;
 }
 
 static void write_running(struct buf *b, int resp)

@@ -118,7 +118,7 @@ static void set_option(struct client *c, const struct arg *argv)
 		return;
 	}
 	const char *name = settings_name(o->setting);
-	const struct arg setting = { (const uint8_t *)name, (uint32_t)strlen(name) };
+	const struct arg setting = arg_of_text(name);
 	proxy_config_set(c, 4, (struct arg[]){ argv[0], argv[1], setting, argv[3] });
 }
 

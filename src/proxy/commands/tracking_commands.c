@@ -327,12 +327,9 @@ static void write_flags(struct buf *out, const struct client *c)
 	}
 }
 
-static int compare(const void *x, const void *y)
+static int compare(const void *a, const void *b)
 {
-	const struct arg *a = x, *b = y;
-	uint32_t len = a->len < b->len ? a->len : b->len;
-	int order = len ? memcmp(a->ptr, b->ptr, len) : 0;
-	return order ? order : (a->len > b->len) - (a->len < b->len);
+	return acl_compare(a, b);
 }
 
 void proxy_client_trackinginfo(struct client *c, uint32_t argc, const struct arg *argv)

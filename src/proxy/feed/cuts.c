@@ -7,6 +7,7 @@
 #include "bulkhead/mesh/page.h"
 #include "holds.h"
 #include "proxy.h"
+#include "reply/merge.h"
 #include "routing/feed_node.h"
 #include "routing/route.h"
 
@@ -22,27 +23,16 @@ const struct cuts *cuts_state(void)
 	return &cuts;
 }
 
-static bool read_number(const struct buf *reply, size_t *at, char type, uint64_t *ret)
-{
-	struct resp_head head;
-	if (resp_read_head(reply->data + *at, reply->len - *at, &head) != RESP_READ_DONE ||
-	    head.type != type)
-		return false;
-	*at += head.bytes;
-	*ret = (uint64_t)head.value;
-	return true;
-}
-
 /* The reply has the id and the position of each shard. */
 bool cuts_read_cursor(const struct buf *reply, struct feed_cursor *cursor)
 {
 	uint64_t count, id;
 	size_t at = 0;
-	if (!read_number(reply, &at, '*', &count) || count != 2ull * proxy.shard_count)
+	if (!merge_read_number(reply, &at, '*', &count) || count != 2ull * proxy.shard_count)
 		return false;
 	for (unsigned i = 0; i < proxy.shard_count; i++) {
-		if (!read_number(reply, &at, ':', &id) ||
-		    !read_number(reply, &at, ':', &cursor->position[i]))
+		if (!merge_read_number(reply, &at, ':', &id) ||
+		    !merge_read_number(reply, &at, ':', &cursor->position[i]))
 			return false;
 		cursor->id = i == 0 || id == cursor->id ? id : 0;
 	}
@@ -97,7 +87,7 @@ struct pending *cuts_send(const struct feed_order *order)
 	const struct feed_order o = order != NULL ? *order : (struct feed_order){ 0 };
 	const int64_t numbers[] = { o.new_id, o.next, o.follower };
 	char digits[3][NUM_I64_MAX];
-	struct arg argv[4] = { { (const uint8_t *)cmd->name, (uint32_t)strlen(cmd->name) } };
+	struct arg argv[4] = { arg_of_text(cmd->name) };
 	if (hold_is_on(HOLD_RESHARD) || is_a_shard_merging() || is_torn())
 		return NULL;
 	for (unsigned i = 0; i < 3; i++)

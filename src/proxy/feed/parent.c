@@ -224,8 +224,7 @@ bool parent_answer(struct client *c, uint32_t argc, const struct arg *argv)
 		unfollow(c, argv + 2);
 	} else {
 		roster_drop_parent();
-		resp_write_int(client_reply(c), is_only_writer(c->id));
-		client_reply_end(c);
+		reply_int(c, is_only_writer(c->id));
 	}
 	return true;
 }

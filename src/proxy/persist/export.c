@@ -15,6 +15,7 @@
 #include "bulkhead/resp/writer.h"
 #include "control/outbox.h"
 #include "proxy.h"
+#include "reply/merge.h"
 #include "reply/reply.h"
 #include "report/figures.h"
 #include "routing/route.h"
@@ -258,19 +259,12 @@ static bool are_written(void)
 /* An array of numbers, one for each shard. */
 static bool take_marks(const struct buf *reply)
 {
-	struct resp_head head;
+	uint64_t count;
 	size_t at = 0;
-	for (unsigned i = 0; i <= proxy.shard_count; i++) {
-		if (resp_read_head(reply->data + at, reply->len - at, &head) != RESP_READ_DONE ||
-		    head.type != (i == 0 ? '*' : ':'))
-			return false;
-		at += head.bytes;
-		if (i > 0)
-			x.order.position[i - 1] = (uint64_t)head.value;
-		else if (head.value != (int64_t)proxy.shard_count)
-			return false;
-	}
-	return true;
+	bool is_valid = merge_read_number(reply, &at, '*', &count) && count == proxy.shard_count;
+	for (unsigned i = 0; is_valid && i < proxy.shard_count; i++)
+		is_valid = merge_read_number(reply, &at, ':', &x.order.position[i]);
+	return is_valid;
 }
 
 static void on_marks(struct pending *p, void *arg)
@@ -486,11 +480,8 @@ bool export_refused(const struct control_message *msg)
 		return false;
 	if (answer->id != x.id || x.stage != STAGE_ASKED)
 		return true;
-	size_t len = msg->head.len - sizeof(*answer);
-	if (len >= sizeof(text))
-		len = sizeof(text) - 1;
-	memcpy(text, answer + 1, len);
-	text[len] = '\0';
+	snprintf(text, sizeof(text), "%.*s", (int)(msg->head.len - sizeof(*answer)),
+		 (const char *)(answer + 1));
 	if (answer->result != EXPORT_IS_BUSY) {
 		fail(text);
 		return true;

@@ -226,7 +226,7 @@ static void ask(struct migration *m)
 	const struct command *cmd = &command_table[questions[m->stage]];
 	struct arg *argv = mem_alloc((2 + 2 * (size_t)m->count) * sizeof(*argv));
 	uint32_t argc = 0;
-	argv[argc++] = (struct arg){ (const uint8_t *)cmd->name, (uint32_t)strlen(cmd->name) };
+	argv[argc++] = arg_of_text(cmd->name);
 	if (m->stage != STAGE_REMOVE)
 		argv[argc++] = option(m);
 	for (uint32_t i = 0; i < m->count; i++) {

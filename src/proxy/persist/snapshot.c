@@ -26,7 +26,7 @@ void snapshot_send_cut(const struct control_message *msg)
 	if (!order || in_flight == order->number)
 		return;
 	int len = snprintf(number, sizeof(number), "%" PRIu64, order->number);
-	const struct arg argv[] = { { (const uint8_t *)cmd->name, (uint32_t)strlen(cmd->name) },
+	const struct arg argv[] = { arg_of_text(cmd->name),
 				    { (const uint8_t *)number, (uint32_t)len } };
 	struct pending *p = route_for_nobody(cmd, 0, 2, argv);
 	if (!p)

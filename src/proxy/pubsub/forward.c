@@ -6,6 +6,7 @@
 #include "bulkhead/base/list.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
+#include "bulkhead/crdt/wire.h"
 #include "proxy.h"
 #include "pubsub/tracking.h"
 #include "reply/pending.h"
@@ -144,16 +145,11 @@ void forward_invalid(const struct client *c, unsigned shard, const struct invali
 /* It comes from another proxy, and its bytes are about to go to a client. */
 static bool is_valid(const struct invalid *v)
 {
-	size_t at = 0;
-	uint32_t n = 0, len;
-	for (; v->len - at >= sizeof(len); n++) {
-		memcpy(&len, v->keys + at, sizeof(len));
-		at += sizeof(len);
-		if (len > v->len - at)
-			return false;
-		at += len;
-	}
-	return at == v->len && n == v->count;
+	struct wire in = wire_of((struct slice){ (const uint8_t *)v->keys, v->len });
+	uint32_t n = 0;
+	for (; in.left > 0; n++)
+		(void)wire_section(&in);
+	return !in.is_bad && n == v->count;
 }
 
 void forward_take(unsigned shard, const char *bytes, size_t len)

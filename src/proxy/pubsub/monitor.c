@@ -14,6 +14,7 @@
 #include "bulkhead/base/list.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
+#include "bulkhead/crdt/wire.h"
 #include "control/relay.h"
 #include "proxy.h"
 #include "pubsub/push.h"
@@ -189,19 +190,12 @@ void monitor_feed(const struct client *c, const struct command *cmd, uint32_t ar
 /* Of argc arguments; false: the bytes are not that. */
 static bool read_args(const uint8_t *p, size_t len, uint32_t argc, struct arg *argv)
 {
+	struct wire in = wire_of((struct slice){ p, len });
 	for (uint32_t i = 0; i < argc; i++) {
-		if (len < sizeof(argv[i].len))
-			return false;
-		memcpy(&argv[i].len, p, sizeof(argv[i].len));
-		p += sizeof(argv[i].len);
-		len -= sizeof(argv[i].len);
-		if (len < argv[i].len)
-			return false;
-		argv[i].ptr = p;
-		p += argv[i].len;
-		len -= argv[i].len;
+		const struct slice word = wire_section(&in);
+		argv[i] = (struct arg){ word.ptr, (uint32_t)word.len };
 	}
-	return len == 0;
+	return !in.is_bad && in.left == 0;
 }
 
 void monitor_take_called(const uint8_t *payload, size_t len)

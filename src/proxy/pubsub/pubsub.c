@@ -321,8 +321,7 @@ static void reply_ok_when_known(struct client *c, uint64_t shards)
 	struct pubsub *ps = c->pubsub;
 	if (ps->changing == 0) {
 		drop_if_unused(c);
-		resp_write_ok(client_reply(c));
-		client_reply_end(c);
+		reply_ok(c);
 		return;
 	}
 	resp_write_ok(&ps->confirmations);

@@ -217,6 +217,18 @@ static const struct part *first_error(const struct pending *p)
 	return NULL;
 }
 
+bool merge_read_number(const struct buf *reply, size_t *at, char type, uint64_t *ret)
+{
+	struct resp_head head;
+	if (*at == reply->len ||
+	    resp_read_head(reply->data + *at, reply->len - *at, &head) != RESP_READ_DONE ||
+	    head.type != type)
+		return false;
+	*at += head.bytes;
+	*ret = (uint64_t)head.value;
+	return true;
+}
+
 static bool merge_sum(const struct pending *p, struct buf *out)
 {
 	int64_t sum = 0;
@@ -235,18 +247,16 @@ static bool merge_sum(const struct pending *p, struct buf *out)
 /* The next count of a part, behind a name, which *name gets. */
 static bool next_count(const struct buf *r, size_t *at, struct buf *name, int64_t *sum)
 {
-	struct resp_head head;
+	uint64_t count;
 	size_t used;
 	if (resp_skip(r->data + *at, r->len - *at, &used) != RESP_READ_DONE)
 		return false;
 	if (name)
 		buf_append(name, r->data + *at, used);
 	*at += used;
-	if (resp_read_head(r->data + *at, r->len - *at, &head) != RESP_READ_DONE ||
-	    head.type != ':')
+	if (!merge_read_number(r, at, ':', &count))
 		return false;
-	*at += head.bytes;
-	*sum += head.value;
+	*sum += (int64_t)count;
 	return true;
 }
 

@@ -4,6 +4,7 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 
 #include "bulkhead/base/buf.h"
 
@@ -17,6 +18,9 @@ void merge_parts(struct pending *p);
 
 /* Is some part an error? */
 bool merge_has_error(const struct pending *p);
+
+/* Reads the integer or array head of that type at *at, which moves on. False: there is none. */
+bool merge_read_number(const struct buf *reply, size_t *at, char type, uint64_t *ret);
 
 enum merge_result {
 	MERGE_MORE,

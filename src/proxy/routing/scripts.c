@@ -99,8 +99,8 @@ struct pending *scripts_tell_shards(const char *verb, const struct arg *a)
 	const struct command *cmd = &command_table[COMMAND_shard_script_put];
 	/* What lies in the slab goes away with the command that brought it. */
 	void *copy = slab_unit_of(a->ptr) ? mem_memdup(a->ptr, a->len) : NULL;
-	const struct arg argv[] = { { (const uint8_t *)cmd->name, (uint32_t)strlen(cmd->name) },
-				    { (const uint8_t *)verb, (uint32_t)strlen(verb) },
+	const struct arg argv[] = { arg_of_text(cmd->name),
+				    arg_of_text(verb),
 				    { copy ? copy : a->ptr, a->len } };
 	uint64_t shards = shards_without(shards_absence);
 	struct pending *p = route_to_some(cmd, shards, 3, argv);
@@ -235,9 +235,7 @@ static void on_told(struct pending *p, void *arg)
 void scripts_ask(struct client *c, const struct command *cmd, const struct arg *argv)
 {
 	const struct command *ask = &command_table[COMMAND_shard_script_writes];
-	const struct arg question[] = { { (const uint8_t *)ask->name, (uint32_t)strlen(ask->name) },
-					{ (const uint8_t *)cmd->name, (uint32_t)strlen(cmd->name) },
-					argv[1] };
+	const struct arg question[] = { arg_of_text(ask->name), arg_of_text(cmd->name), argv[1] };
 	struct pending *p = pending_create(NULL, ask, 1);
 	if (!route_to_shard(p, shards_any(), ask, 0, 2, 3, question)) {
 		pending_finish(p); /* it waits for the end of the pause */

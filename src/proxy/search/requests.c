@@ -196,7 +196,7 @@ static bool route_cut(uint64_t cut, uint32_t keep, bool accepts_stale,
 	const struct command *cmd = &command_table[COMMAND_shard_search_cut];
 	char digits[2][NUM_I64_MAX];
 	const struct arg argv[] = {
-		{ (const uint8_t *)cmd->name, (uint32_t)strlen(cmd->name) },
+		arg_of_text(cmd->name),
 		{ (const uint8_t *)digits[0], (uint32_t)num_format_i64(digits[0], (int64_t)cut) },
 		{ (const uint8_t *)digits[1], (uint32_t)num_format_i64(digits[1], keep) },
 	};

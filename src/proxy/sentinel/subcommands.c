@@ -72,16 +72,21 @@ static void answer_list(struct client *c, const struct topology *t, enum instanc
 	client_reply_end(c);
 }
 
+static void answer_empty(struct client *c, const struct topology *t)
+{
+	(void)t;
+	resp_write_array_head(client_reply(c), 0);
+	client_reply_end(c);
+}
+
 /* Replicas in strong mode refuse the reads of clients that do not send READONLY. They are left out
  * as with Redis' `replica-announced no`, so that such clients read from the primary. */
 static void answer_replicas(struct client *c, const struct topology *t)
 {
-	if (!cluster_mode(&proxy.settings).reads_need_primary) {
+	if (cluster_mode(&proxy.settings).reads_need_primary)
+		answer_empty(c, t);
+	else
 		answer_list(c, t, INSTANCE_REPLICA);
-		return;
-	}
-	resp_write_array_head(client_reply(c), 0);
-	client_reply_end(c);
 }
 
 static void answer_sentinels(struct client *c, const struct topology *t)
@@ -150,13 +155,6 @@ static void run_failover(struct client *c, const struct topology *t)
 	audit_end(c);
 }
 
-static void answer_scripts(struct client *c, const struct topology *t)
-{
-	(void)t;
-	resp_write_array_head(client_reply(c), 0);
-	client_reply_end(c);
-}
-
 /* The members keep their state on disk as it changes. */
 static void run_flushconfig(struct client *c, const struct topology *t)
 {
@@ -186,7 +184,7 @@ static const struct subcommand {
 	  "    Describe the primary." },
 	{ "masters", false, true, answer_masters, "MASTERS", "    The same, as a list." },
 	{ "myid", false, false, answer_myid, "MYID", "    Return the id of this Sentinel." },
-	{ "pending-scripts", false, false, answer_scripts, "PENDING-SCRIPTS",
+	{ "pending-scripts", false, false, answer_empty, "PENDING-SCRIPTS",
 	  "    Return an empty list: a node runs no scripts in a failover." },
 	{ "primaries", false, true, answer_masters, "PRIMARIES", "    The same as MASTERS." },
 	{ "primary", true, true, answer_master, "PRIMARY <master-name>",
@@ -228,8 +226,8 @@ static void answer_config(struct client *c, uint32_t count, const struct arg *pa
 		  s->cluster_announce_ip[0] ? s->cluster_announce_ip : s->replica_announce_ip },
 		{ "announce-port", port },
 	};
-	struct buf pairs = { 0 };
-	size_t found = 0;
+	struct buf *out = client_reply(c);
+	size_t at = out->len, found = 0;
 	for (size_t i = 0; i < sizeof(parameters) / sizeof(parameters[0]); i++) {
 		const char *name = parameters[i][0];
 		const struct arg *p = patterns;
@@ -238,15 +236,12 @@ static void answer_config(struct client *c, uint32_t count, const struct arg *pa
 			p++;
 		if (p == patterns + count)
 			continue;
-		resp_write_bulk_str(&pairs, name);
-		resp_write_bulk_str(&pairs, parameters[i][1]);
+		resp_write_bulk_str(out, name);
+		resp_write_bulk_str(out, parameters[i][1]);
 		found++;
 	}
-	struct buf *out = client_reply(c);
-	resp_write_map_head(out, c->resp, found);
-	buf_append(out, pairs.data, pairs.len);
+	resp_insert_head(out, at, c->resp, '%', found);
 	client_reply_end(c);
-	buf_free(&pairs);
 }
 
 /* The view comes from the routes, so there is no outdated state to forget. */
@@ -269,12 +264,6 @@ static bool concerns_monitoring(const struct arg *word)
 			return true;
 	}
 	return false;
-}
-
-static bool is_own_name(const struct arg *name)
-{
-	const char *own = view_name();
-	return name->len == strlen(own) && memcmp(name->ptr, own, name->len) == 0;
 }
 
 static void refuse_name(struct client *c, const struct subcommand *s)
@@ -300,7 +289,7 @@ static void run_for_name(struct client *c, const struct subcommand *s, const str
 {
 	bool has_run = false;
 	do {
-		if (!has_run && is_own_name(name)) {
+		if (!has_run && arg_equals(name, view_name())) {
 			run(c, s, t);
 			has_run = true;
 		}

@@ -2,10 +2,10 @@
 #include "stats/latency.h"
 
 #include <string.h>
-#include <strings.h>
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/log.h"
+#include "bulkhead/command/arg.h"
 #include "proxy.h"
 
 static struct latency_series series[LATENCY_EVENT_COUNT];
@@ -23,8 +23,7 @@ const char *latency_name(enum latency_event event)
 int latency_find(const struct arg *name)
 {
 	for (int i = 0; i < LATENCY_EVENT_COUNT; i++) {
-		if (strlen(names[i]) == name->len &&
-		    strncasecmp(names[i], (const char *)name->ptr, name->len) == 0)
+		if (arg_is(name, names[i]))
 			return i;
 	}
 	return -1;
