@@ -443,7 +443,7 @@ static bool read_alone(struct client *c, const struct command *cmd, uint32_t arg
  * this ring. */
 static bool has_all_messages(const struct shard_link *l)
 {
-	unsigned index = (unsigned)(proxy.link_generation % BH_RING_GENERATIONS);
+	unsigned index = proxy_ring_index();
 	const struct link_position *sent = &l->page->link[proxy.slot][index];
 	const struct link_backlog *waiting = &l->page->backlog[proxy.slot][index];
 	return __atomic_load_n(&waiting->first, __ATOMIC_ACQUIRE) == NULL &&
@@ -463,8 +463,7 @@ static bool knows_all_listeners(const struct shard_link *l)
 
 static bool others_listen(const struct shard_link *l, enum channel_kind kind)
 {
-	uint64_t own = 1ull << (proxy.slot * BH_RING_GENERATIONS +
-				proxy.link_generation % BH_RING_GENERATIONS);
+	uint64_t own = 1ull << (proxy.slot * BH_RING_GENERATIONS + proxy_ring_index());
 	uint64_t links;
 	return !arena_read_listeners(&l->view, kind, &links) || (links & ~own) != 0;
 }

@@ -101,9 +101,7 @@ static uint64_t sole_shard(const struct command *cmd, uint32_t argc, const struc
 	enum { KEYS_MAX = 32 };
 	struct key_ref keys[KEYS_MAX];
 	const int n = command_keys(cmd, argc, argv, keys, KEYS_MAX);
-	uint64_t shards = 0;
-	for (int i = 0; i < n && n <= KEYS_MAX; i++)
-		shards |= 1ull << route_shard_of(argv[keys[i].index].ptr, argv[keys[i].index].len);
+	const uint64_t shards = n <= KEYS_MAX ? route_shards_of(argv, keys, n) : 0;
 	return __builtin_popcountll(shards) == 1 ? shards : 0;
 }
 

@@ -517,6 +517,12 @@ static inline struct proxy_stats *proxy_stats(void)
 	return &proxy.page->stats;
 }
 
+/* Which of its slot's rings this process uses. */
+static inline unsigned proxy_ring_index(void)
+{
+	return proxy.link_generation % BH_RING_GENERATIONS;
+}
+
 /* Returns the number of proxies that share a limit of the node. With packed connections, those
  * are this one and the others that have clients. */
 unsigned proxy_count_in_use(void);

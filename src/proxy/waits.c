@@ -89,15 +89,12 @@ static bool note_request(const struct request_head *head, uint64_t position, voi
 static struct client_cause look_at_ring(struct shard_link *l)
 {
 	static uint64_t earlier_ends[BH_SHARDS_MAX];
-	const struct link_position *link =
-		&l->page->link[proxy.slot][proxy.link_generation % BH_RING_GENERATIONS];
 	const uint64_t earlier_end = earlier_ends[l->index];
 	earlier_ends[l->index] = l->page->log.end;
 	if (l->in_flight == 0)
 		return plain(l->state == SHARD_UP ? CAUSE_NONE : CAUSE_RESTART);
 	struct ring_waits ring = { .held = why_held(l, earlier_end), .queued = why_queued(l) };
-	if (__atomic_load_n(&link->generation, __ATOMIC_ACQUIRE) == proxy.link_generation)
-		ring.applied = __atomic_load_n(&link->applied, __ATOMIC_ACQUIRE);
+	ring.applied = shards_applied(l);
 	if (l->writer.attached)
 		request_writer_withdraw(&l->writer, note_request, &ring);
 	return ring.oldest;

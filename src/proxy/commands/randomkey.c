@@ -70,36 +70,25 @@ static void wait_for(struct random_ask *a, unsigned shard)
 
 static bool ask(struct random_ask *a, unsigned shard)
 {
-	static const struct arg name = { (const uint8_t *)"shard_randomkey", 15 };
-	const struct command *cmd = &command_table[COMMAND_shard_randomkey];
-	struct pending *p = pending_create(NULL, cmd, 1);
+	const struct arg name = arg_of_text("shard_randomkey");
+	const struct request_head head = { .command = COMMAND_shard_randomkey,
+					   .db = (uint16_t)a->db,
+					   .resp = (uint8_t)a->resp };
+	struct pending *p = route_to_shard(shard, &head, 1, &name);
+	if (!p)
+		return false;
 	p->accepts_stale = a->accepts_stale;
 	p->on_done = on_answer;
 	p->on_done_arg = a;
 	a->asked |= 1ull << shard;
-	if (route_to_shard(p, shard, cmd, a->db, a->resp, 1, &name)) {
-		wait_for(a, shard);
-		return true;
-	}
-	a->asked &= ~(1ull << shard);
-	p->on_done = NULL;
-	pending_finish(p);
-	return false;
+	wait_for(a, shard);
+	return true;
 }
 
 static bool is_nil(const struct buf *reply)
 {
 	struct resp_head head;
 	return resp_read_head(reply->data, reply->len, &head) == RESP_READ_DONE && head.is_nil;
-}
-
-/* Returns the error of a shard that cannot be asked, or NULL. */
-static const char *any_refusal(void)
-{
-	const char *error = NULL;
-	for (unsigned s = 0; s < proxy.shard_count && !error; s++)
-		error = shards_refusal(s);
-	return error;
 }
 
 static void on_answer(struct pending *p, void *arg)
@@ -109,7 +98,7 @@ static void on_answer(struct pending *p, void *arg)
 	if (shard >= 0 && ask(a, (unsigned)shard))
 		return;
 	const char *error = shard >= 0          ? "TRYAGAIN a shard's queue of requests is full"
-			    : is_nil(&p->reply) ? any_refusal()
+			    : is_nil(&p->reply) ? shards_first_refusal(route_all_shards())
 						: NULL;
 	if (pending_wants_reply(a->reply) && error) {
 		resp_write_error(&a->reply->reply, error);
@@ -124,24 +113,24 @@ static void on_answer(struct pending *p, void *arg)
 
 void proxy_randomkey(struct client *c, uint32_t argc, const struct arg *argv)
 {
-	struct random_ask *a = mem_calloc(1, sizeof(*a));
+	const int shard = choose_shard(c->db, 0);
+	const char *error = shard < 0 ? shards_first_refusal(route_all_shards()) : NULL;
 	(void)argc;
 	(void)argv;
-	a->db = c->db;
-	a->resp = c->resp;
-	a->accepts_stale = (c->flags & CLIENT_READS_REPLICAS) != 0;
-	int shard = choose_shard(a->db, a->asked);
-	if (shard < 0 && any_refusal()) {
-		mem_free(a);
-		client_error(c, any_refusal());
+	if (error) {
+		client_error(c, error);
 		return;
 	}
 	if (shard < 0) {
-		mem_free(a);
 		resp_write_nil(client_reply(c), c->resp);
 		client_reply_end(c);
 		return;
 	}
+
+	struct random_ask *a = mem_calloc(1, sizeof(*a));
+	a->db = c->db;
+	a->resp = c->resp;
+	a->accepts_stale = (c->flags & CLIENT_READS_REPLICAS) != 0;
 	if (!ask(a, (unsigned)shard)) {
 		mem_free(a);
 		c->waits_for = (unsigned)shard;

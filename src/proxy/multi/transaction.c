@@ -154,7 +154,6 @@ static uint64_t shards_of(const struct command *cmd, uint32_t argc, const struct
 			  unsigned *ret_home)
 {
 	struct key_ref few[KEYS_ON_STACK], *keys = few;
-	uint64_t shards = 0;
 	if (cmd->where == RUN_ALL || cmd->where == RUN_HOME_ALL || cmd->where == RUN_SCAN)
 		return route_all_shards();
 	if (cmd->where == RUN_CHANNEL)
@@ -164,10 +163,7 @@ static uint64_t shards_of(const struct command *cmd, uint32_t argc, const struct
 		keys = mem_alloc((size_t)n * sizeof(*keys));
 		n = command_keys(cmd, argc, argv, keys, (uint32_t)n);
 	}
-	for (int i = 0; i < n; i++) {
-		const struct arg *a = &argv[keys[i].index];
-		shards |= 1ull << route_shard_of(a->ptr, a->len);
-	}
+	const uint64_t shards = route_shards_of(argv, keys, n);
 	if (n > 0 && (cmd->flags & (CMD_WRITE | CMD_SCRIPT)))
 		*ret_home = n == 1 ? (unsigned)__builtin_ctzll(shards)
 				   : command_home(argv, keys, n, proxy.shard_count);

@@ -200,17 +200,14 @@ static struct list unwatches = { &unwatches, &unwatches };
 /* Returns the shards that could not be told. */
 static uint64_t tell(const struct watcher_id *id, uint64_t shards)
 {
-	const struct command *cmd = &command_table[COMMAND_shard_unwatch];
+	const struct request_head head = { .command = COMMAND_shard_unwatch, .resp = 2 };
 	const struct arg argv[] = { { (const uint8_t *)"shard_unwatch", 13 },
 				    { (const uint8_t *)id, sizeof(*id) } };
 	uint64_t left = 0;
 	for (; shards != 0; shards &= shards - 1) {
 		unsigned shard = (unsigned)__builtin_ctzll(shards);
-		struct pending *p = pending_create(NULL, cmd, 1);
-		if (route_to_shard(p, shard, cmd, 0, 2, 2, argv))
-			continue;
-		left |= 1ull << shard;
-		pending_finish(p);
+		if (!route_to_shard(shard, &head, 2, argv))
+			left |= 1ull << shard;
 	}
 	return left;
 }

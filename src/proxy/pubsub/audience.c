@@ -344,14 +344,12 @@ static void note_told(struct audience *a, uint64_t shard)
 /* False: not now. Frees the batch, or leaves it to its answer. */
 static bool send(struct batch *b)
 {
-	const struct command *cmd = &command_table[COMMAND_shard_subscribe];
+	const struct request_head head = { .command = COMMAND_shard_subscribe, .resp = 2 };
 	const struct arg argv[] = { { (const uint8_t *)"shard_subscribe", 15 },
 				    { (const uint8_t *)b->names.data, (uint32_t)b->names.len } };
-	struct pending *p = pending_create(NULL, cmd, 1);
-	bool is_sent = route_to_shard(p, b->shard, cmd, 0, 2, 2, argv);
+	struct pending *p = route_to_shard(b->shard, &head, 2, argv);
 	buf_free(&b->names);
-	if (!is_sent) {
-		pending_finish(p);
+	if (!p) {
 		mem_free(b);
 		return false;
 	}

@@ -70,15 +70,13 @@ static void on_answer(struct pending *p, void *arg)
 /* Frees it, or leaves it to the answer. False: there is no room now. */
 static bool send(struct letter *l)
 {
-	const struct command *cmd = &command_table[COMMAND_shard_forward];
+	const struct request_head head = { .command = COMMAND_shard_forward, .resp = 2 };
 	const struct arg argv[] = { { (const uint8_t *)"shard_forward", 13 },
 				    { (const uint8_t *)l->bytes, (uint32_t)l->len } };
-	struct pending *p = pending_create(NULL, cmd, 1);
 	l->shard %= proxy.shard_count; /* it may have waited through a reshard */
-	if (!route_to_shard(p, l->shard, cmd, 0, 2, 2, argv)) {
-		pending_finish(p);
+	struct pending *p = route_to_shard(l->shard, &head, 2, argv);
+	if (!p)
 		return false;
-	}
 	p->on_done = on_answer;
 	p->on_done_arg = l;
 	return true;

@@ -46,18 +46,13 @@ uint64_t message_order_shards(const struct command *cmd, const struct arg *argv)
 	return has_one_key ? 1ull << route_shard_of(argv[1].ptr, argv[1].len) : route_all_shards();
 }
 
-static unsigned ring_index(void)
-{
-	return proxy.link_generation % BH_RING_GENERATIONS;
-}
-
 static bool has_undelivered(struct shard_link *l)
 {
 	/* The first look attaches. A proxy that has just taken over may not have had it. */
 	if (!l->reader.attached && shards_has_reader(l))
 		(void)reply_reader_tail(&l->reader);
 	return l->reader.attached &&
-	       atomic_load_explicit(&l->page->message_stamp[proxy.slot][ring_index()],
+	       atomic_load_explicit(&l->page->message_stamp[proxy.slot][proxy_ring_index()],
 				    memory_order_acquire) > l->delivered_stamp;
 }
 

@@ -415,12 +415,7 @@ static const char *refusal(const struct client *c, enum channel_kind kind, uint3
 	}
 	if (pubsub_bytes(c) + bytes > FEW_BYTES && !has_room(bytes))
 		return ERR_OOM_NODE;
-	for (; shards != 0; shards &= shards - 1) {
-		const char *text = shards_refusal((unsigned)__builtin_ctzll(shards));
-		if (text)
-			return text;
-	}
-	return NULL;
+	return shards_first_refusal(shards);
 }
 
 static void add(struct subscription *s)
@@ -476,15 +471,6 @@ void pubsub_forget(struct subscription *s)
 	list_remove(&s->of_client);
 }
 
-static bool is_answered_soon(uint64_t shards)
-{
-	for (; shards != 0; shards &= shards - 1) {
-		if (shards_refusal((unsigned)__builtin_ctzll(shards)))
-			return false;
-	}
-	return true;
-}
-
 static uint64_t leave(struct client *c, struct subscription *s)
 {
 	struct pubsub *ps = c->pubsub;
@@ -492,7 +478,7 @@ static uint64_t leave(struct client *c, struct subscription *s)
 	uint64_t shards = a->shards;
 	count(c, a->kind, -1);
 	confirm(c, a->kind, false, a->name, a->len);
-	if (s->state == SUBSCRIPTION_STAYS && is_answered_soon(shards)) {
+	if (s->state == SUBSCRIPTION_STAYS && !shards_first_refusal(shards)) {
 		ps->changing++;
 		subscription_leave(s);
 		return shards;

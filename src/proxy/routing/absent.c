@@ -17,6 +17,7 @@
 #include "bulkhead/ipc/fence.h"
 #include "reply/pending.h"
 #include "routing/busy.h"
+#include "routing/shards.h"
 
 struct withdrawn {
 	uint64_t token, position;
@@ -41,12 +42,9 @@ static bool choose(const struct request_head *head, uint64_t position, void *all
 /* A two-phase commit can succeed without another step of a shard that it only reads. */
 static bool was_reached(const struct shard_link *l, const struct withdrawn *w)
 {
-	const struct link_position *link =
-		&l->page->link[proxy.slot][proxy.link_generation % BH_RING_GENERATIONS];
 	if (w->fence_key != 0 && fence_state_in(&l->page->fence, w->fence_key) != FENCE_NONE)
 		return true;
-	return __atomic_load_n(&link->generation, __ATOMIC_ACQUIRE) == proxy.link_generation &&
-	       w->position < __atomic_load_n(&link->applied, __ATOMIC_ACQUIRE);
+	return w->position < shards_applied(l);
 }
 
 void absent_fail_requests(struct shard_link *l, const char *not_executed, const char *otherwise)

@@ -218,15 +218,14 @@ static void on_cancelled(struct pending *q, void *arg)
 static bool send_cancel(const struct cancel *x)
 {
 	_Static_assert(sizeof(void *) == sizeof(uint64_t), "a token is handed on as a pointer");
-	const struct command *cmd = &command_table[COMMAND_shard_cancel];
 	const struct arg name = { (const uint8_t *)"shard_cancel", 12 };
-	struct request_head head = { .command = cmd->id, .client_id = x->client, .resp = 2 };
+	struct request_head head = { .command = COMMAND_shard_cancel,
+				     .client_id = x->client,
+				     .resp = 2 };
 	head.flags = x->is_quiet ? REQUEST_QUIET : 0;
-	struct pending *q = pending_create(NULL, cmd, 1);
-	if (!route_head(q, x->shard, &head, 1, &name)) {
-		pending_finish(q);
+	struct pending *q = route_to_shard(x->shard, &head, 1, &name);
+	if (!q)
 		return false;
-	}
 	q->on_done = on_cancelled;
 	q->on_done_arg = (void *)(uintptr_t)x->token;
 	return true;

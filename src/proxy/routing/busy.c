@@ -19,6 +19,7 @@
 #include "proxy.h"
 #include "reply/pending.h"
 #include "routing/scripts.h"
+#include "routing/shards.h"
 #include "session/loader.h"
 
 /* How long a write that cannot be withdrawn waits for the script after the threshold. */
@@ -59,20 +60,15 @@ static bool lasts(const struct stall *s)
 	       (s->shard == s->home || state == FENCE_READY || state == FENCE_PREPARED);
 }
 
-static unsigned ring_index(void)
-{
-	return proxy.link_generation % BH_RING_GENERATIONS;
-}
-
 static bool is_the_script(const struct stall *s, const struct request_head *head, uint64_t position)
 {
 	const struct shardpage *page = proxy.shards[s->shard].page;
-	const struct link_position *link = &page->link[proxy.slot][ring_index()];
+	const struct link_position *link = &page->link[proxy.slot][proxy_ring_index()];
 
 	if (s->shard != s->home)
 		return head->kind == REQUEST_MULTI && head->order == s->key;
 	return __atomic_load_n(&page->open_link, __ATOMIC_RELAXED) ==
-		       ((uint64_t)proxy.slot << 8 | ring_index()) &&
+		       ((uint64_t)proxy.slot << 8 | proxy_ring_index()) &&
 	       __atomic_load_n(&page->open_position, __ATOMIC_RELAXED) == position &&
 	       __atomic_load_n(&link->generation, __ATOMIC_RELAXED) == proxy.link_generation;
 }
@@ -119,12 +115,10 @@ static void give_up(struct pending *p, void *arg)
 static void refuse_queued(struct stall *s)
 {
 	struct shard_link *l = &proxy.shards[s->shard];
-	const struct link_position *link = &l->page->link[proxy.slot][ring_index()];
 
 	if (l->state != SHARD_UP || !s->error || !lasts(s))
 		return;
-	if (__atomic_load_n(&link->generation, __ATOMIC_ACQUIRE) == proxy.link_generation)
-		s->applied = __atomic_load_n(&link->applied, __ATOMIC_ACQUIRE);
+	s->applied = shards_applied(l);
 	request_writer_withdraw(&l->writer, choose, s);
 	atomic_thread_fence(memory_order_seq_cst);
 	if (!lasts(s))

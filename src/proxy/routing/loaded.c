@@ -11,6 +11,7 @@
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/mem.h"
 #include "reply/reply.h"
+#include "routing/route.h"
 #include "routing/scripts.h"
 #include "routing/shards.h"
 
@@ -84,12 +85,8 @@ bool loaded_has(const struct arg *text)
 
 bool loaded_answer(struct client *c, const struct arg *text)
 {
-	if (!loaded_has(text))
+	if (!loaded_has(text) || shards_first_refusal(route_all_shards()))
 		return false;
-	for (unsigned shard = 0; shard < proxy.shard_count; shard++) {
-		if (shards_refusal(shard))
-			return false;
-	}
 	buf_append(client_reply(c), (*place_of(text->ptr, text->len))->reply, REPLY_BYTES);
 	client_reply_end(c);
 	return true;

@@ -39,9 +39,7 @@ static void send_seen(const struct pending *p, const struct pop_form *f, const s
 	struct request_head head = *again_head(p);
 	head.command = COMMAND_shard_seen;
 	head.flags |= REQUEST_QUIET;
-	struct pending *q = pending_create(NULL, &command_table[head.command], 1);
-	if (!route_head(q, shard, &head, n, out))
-		pending_finish(q);
+	(void)route_to_shard(shard, &head, n, out);
 }
 
 static void mark_seen(const struct pending *p, uint64_t shards)

@@ -47,6 +47,14 @@ unsigned route_shard_of(const void *key, size_t len)
 	return partition_shard(key_partition(key, len), proxy.shard_count);
 }
 
+uint64_t route_shards_of(const struct arg *argv, const struct key_ref *keys, int n)
+{
+	uint64_t shards = 0;
+	for (int i = 0; i < n; i++)
+		shards |= 1ull << route_shard_of(argv[keys[i].index].ptr, argv[keys[i].index].len);
+	return shards;
+}
+
 uint64_t route_all_shards(void)
 {
 	return proxy.shard_count == BH_SHARDS_MAX ? UINT64_MAX : (1ull << proxy.shard_count) - 1;
@@ -314,13 +322,14 @@ bool route_head(struct pending *p, unsigned shard, const struct request_head *gi
 	return is_secured;
 }
 
-bool route_to_shard(struct pending *p, unsigned shard, const struct command *cmd, unsigned db,
-		    int resp, uint32_t argc, const struct arg *argv)
+struct pending *route_to_shard(unsigned shard, const struct request_head *head, uint32_t argc,
+			       const struct arg *argv)
 {
-	const struct request_head head = { .command = cmd->id,
-					   .db = (uint16_t)db,
-					   .resp = (uint8_t)resp };
-	return route_head(p, shard, &head, argc, argv);
+	struct pending *p = pending_create(NULL, &command_table[head->command], 1);
+	if (route_head(p, shard, head, argc, argv))
+		return p;
+	pending_finish(p);
+	return NULL;
 }
 
 /* ---- several shards ---- */
@@ -624,10 +633,7 @@ static enum dispatch_result route_home(struct client *c, const struct command *c
 				       const struct arg *argv, const struct key_ref *keys, int n,
 				       uint64_t shards)
 {
-	for (int i = 0; i < n; i++) {
-		const struct arg *a = &argv[keys[i].index];
-		shards |= 1ull << route_shard_of(a->ptr, a->len);
-	}
+	shards |= route_shards_of(argv, keys, n);
 	const unsigned home = command_home(argv, keys, n, proxy.shard_count);
 	if (route_narrowed(c, cmd, home, shards, argc, argv))
 		return DISPATCH_DONE;
@@ -715,12 +721,7 @@ enum dispatch_result route_transaction(struct client *c, uint32_t flags, unsigne
 static enum dispatch_result route_script(struct client *c, const struct command *cmd, uint32_t argc,
 					 const struct arg *argv, const struct key_ref *keys, int n)
 {
-	uint64_t shards = 0;
-	for (int i = 0; i < n; i++) {
-		const struct arg *a = &argv[keys[i].index];
-		shards |= 1ull << route_shard_of(a->ptr, a->len);
-	}
-	shards = undeclared_shards(argc, argv, shards);
+	const uint64_t shards = undeclared_shards(argc, argv, route_shards_of(argv, keys, n));
 	const unsigned home = n > 0         ? command_home(argv, keys, n, proxy.shard_count)
 			      : shards != 0 ? (unsigned)__builtin_ctzll(shards)
 					    : shards_any();

@@ -6,12 +6,13 @@
 
 enum dispatch_result route(struct client *c, const struct command *cmd, uint32_t argc,
 			   const struct arg *argv);
-/* One request to one shard, outside the order over shards, answered through `p` (one part). */
-bool route_to_shard(struct pending *p, unsigned shard, const struct command *cmd, unsigned db,
-		    int resp, uint32_t argc, const struct arg *argv);
-/* The same with a head whose command, db, resp, client and flags are given. */
+/* One request to one shard, outside the order over shards, answered through `p` (one part). The
+ * head's command, db, resp, client and flags are given. */
 bool route_head(struct pending *p, unsigned shard, const struct request_head *head, uint32_t argc,
 		const struct arg *argv);
+/* The same for no client. The caller may set on_done of the result. NULL: there is no room now. */
+struct pending *route_to_shard(unsigned shard, const struct request_head *head, uint32_t argc,
+			       const struct arg *argv);
 /* Sends a request again: to one shard, or to several with a home. False: not now, or never, if
  * *refusal says why. Unless it is 0, first->body_unit is a block of p that holds the body for these
  * arguments. */
@@ -34,6 +35,7 @@ struct pending *route_for_nobody(const struct command *cmd, unsigned db, uint32_
 struct pending *route_to_some(const struct command *cmd, uint64_t shards, uint32_t argc,
 			      const struct arg *argv);
 unsigned route_shard_of(const void *key, size_t len);
+uint64_t route_shards_of(const struct arg *argv, const struct key_ref *keys, int n);
 uint64_t route_all_shards(void);
 
 /* Like route(), for a script that cannot leave `shard` (scripts_confined_shard()). The client's

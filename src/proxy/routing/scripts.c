@@ -204,7 +204,7 @@ void scripts_restore(void)
 	for (unsigned s = 0; s < proxy.shard_count; s++) {
 		const struct shardpage *page = proxy.shards[s].page;
 		if (atomic_load_explicit(&page->scripts_lost, memory_order_acquire) != 0 &&
-		    !(restoring >> s & 1) && shards_without(shards_refusal) == route_all_shards())
+		    !(restoring >> s & 1) && !shards_first_refusal(route_all_shards()))
 			restore(s);
 	}
 }
@@ -236,11 +236,10 @@ void scripts_ask(struct client *c, const struct command *cmd, const struct arg *
 {
 	const struct command *ask = &command_table[COMMAND_shard_script_writes];
 	const struct arg question[] = { arg_of_text(ask->name), arg_of_text(cmd->name), argv[1] };
-	struct pending *p = pending_create(NULL, ask, 1);
-	if (!route_to_shard(p, shards_any(), ask, 0, 2, 3, question)) {
-		pending_finish(p); /* it waits for the end of the pause */
-		return;
-	}
+	const struct request_head head = { .command = ask->id, .resp = 2 };
+	struct pending *p = route_to_shard(shards_any(), &head, 3, question);
+	if (!p)
+		return; /* it waits for the end of the pause */
 	p->on_done = on_told;
 	p->on_done_arg = (void *)(uintptr_t)c->id;
 }

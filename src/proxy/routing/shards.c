@@ -58,7 +58,6 @@ bool shards_await_handover(uint64_t shards)
 
 void shards_start(void)
 {
-	unsigned index = (unsigned)(proxy.link_generation % BH_RING_GENERATIONS);
 	unattached = 0;
 	for (unsigned s = 0; s < proxy.shard_count; s++) {
 		struct shard_link *l = &proxy.shards[s];
@@ -67,7 +66,7 @@ void shards_start(void)
 		tails[s] = &no_tail;
 		l->view.page = l->page;
 		request_writer_init(&l->writer, proxy.requests, s,
-				    &l->replies->ring[proxy.slot][index]);
+				    &l->replies->ring[proxy.slot][proxy_ring_index()]);
 		l->bell.sleeper = &l->page->sleep;
 		buf_init(&l->sample);
 		list_init(&l->loans);
@@ -149,13 +148,24 @@ bool shards_has_reader(struct shard_link *l)
 	return l->has_reader;
 }
 
+/* NULL until the shard has begun with this proxy's ring. */
+static const struct link_position *position_of(const struct shard_link *l)
+{
+	const struct link_position *link = &l->page->link[proxy.slot][proxy_ring_index()];
+	return __atomic_load_n(&link->generation, __ATOMIC_ACQUIRE) == proxy.link_generation ? link
+											     : NULL;
+}
+
+uint64_t shards_applied(const struct shard_link *l)
+{
+	const struct link_position *link = position_of(l);
+	return link ? __atomic_load_n(&link->applied, __ATOMIC_ACQUIRE) : 0;
+}
+
 uint64_t shards_written_tail(const struct shard_link *l)
 {
-	const struct link_position *link =
-		&l->page->link[proxy.slot][proxy.link_generation % BH_RING_GENERATIONS];
-	if (__atomic_load_n(&link->generation, __ATOMIC_ACQUIRE) != proxy.link_generation)
-		return 0;
-	return __atomic_load_n(&link->reply_tail, __ATOMIC_ACQUIRE);
+	const struct link_position *link = position_of(l);
+	return link ? __atomic_load_n(&link->reply_tail, __ATOMIC_ACQUIRE) : 0;
 }
 
 /* The mark may have come from a transaction that was rolled back since. */
@@ -369,4 +379,12 @@ const char *shards_refusal(unsigned shard)
 {
 	bool is_up = proxy.shards[shard].state == SHARD_UP;
 	return is_up ? scripts_busy(1ull << shard) : shards_absence(shard);
+}
+
+const char *shards_first_refusal(uint64_t shards)
+{
+	const char *error = NULL;
+	for (; shards != 0 && !error; shards &= shards - 1)
+		error = shards_refusal((unsigned)__builtin_ctzll(shards));
+	return error;
 }

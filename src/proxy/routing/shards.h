@@ -42,13 +42,17 @@ bool shards_is_readable(unsigned shard);
 /* Is the shard available, and yet to finish a cross-shard request, batch or round that has begun?
  * Its key counters may then lag behind what a client has seen on another shard. */
 bool shards_is_behind(unsigned shard);
+/* Returns the position in the request ring before which all requests have run. */
+uint64_t shards_applied(const struct shard_link *l);
 /* Returns the end of the shard's replies, including those that it holds for the disk or a majority;
  * and whether all up to such a mark have been taken. */
 uint64_t shards_written_tail(const struct shard_link *l);
 bool shards_has_read_to(const struct shard_link *l, uint64_t mark);
 /* NULL if new requests may be sent to the shard, else the error to answer. */
 const char *shards_refusal(unsigned shard);
-/* The same for what may wait there for a slow script. */
+/* That of the first of these shards that has one. */
+const char *shards_first_refusal(uint64_t shards);
+/* Like shards_refusal(), for what may wait there for a slow script. */
 const char *shards_absence(unsigned shard);
 /* Returns true if some of these shards refuse requests, and only because the node hands over after
  * their crash. Blocking commands then wait for the handover to end them. */

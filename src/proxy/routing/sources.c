@@ -77,11 +77,7 @@ struct awaited *sources_publish(const struct pending *p, uint64_t *ret_shards)
 	struct arg *argv = again_args(p, &argc);
 	struct key_ref *keys;
 	const int n = awaited_keys(p, argc, argv, &keys);
-	*ret_shards = 0;
-	for (int i = 0; i < n; i++) {
-		const struct arg *key = &argv[keys[i].index];
-		*ret_shards |= 1ull << route_shard_of(key->ptr, key->len);
-	}
+	*ret_shards = route_shards_of(argv, keys, n);
 	struct awaited *a =
 		awaited_create(argv, keys, n + command_is_move(&command_table[p->command]));
 	mem_free(keys);
