@@ -366,10 +366,8 @@ static enum dispatch_result run(struct client *c, const struct command *cmd, uin
 	dispatch_lap_ns = 0;
 	if (cmd->parent == COMMAND_object)
 		direct_flush_samples(); /* IDLETIME and FREQ show earlier reads */
-	if ((cmd->flags & CMD_SCRIPT) && !scripts_announce(cmd, &argv[1])) {
-		c->waits_for = WAIT_FOR_REPLIES;
-		return DISPATCH_PARK;
-	}
+	if ((cmd->flags & CMD_SCRIPT) && !scripts_announce(cmd, &argv[1]))
+		return dispatch_park(c, WAIT_FOR_REPLIES);
 	const bool awaits_peers = barriers_concern(cmd);
 	if (awaits_peers && proxy.may_redirect && drop_index_deletes_keys(cmd, argc, argv))
 		return drop_route(c, cmd, argc, argv);
@@ -392,10 +390,8 @@ static enum dispatch_result enqueue(struct client *c, const struct command *cmd,
 		return DISPATCH_WAIT;
 	if (cmd->id == COMMAND_script_flush)
 		scripts_expect_flush();
-	if ((cmd->flags & CMD_SCRIPT) && !scripts_announce(cmd, &argv[1])) {
-		c->waits_for = WAIT_FOR_REPLIES;
-		return DISPATCH_PARK;
-	}
+	if ((cmd->flags & CMD_SCRIPT) && !scripts_announce(cmd, &argv[1]))
+		return dispatch_park(c, WAIT_FOR_REPLIES);
 	hotkeys_note(c->db, cmd, argc, argv);
 	direct_sample_foreign(c, cmd, argc, argv);
 	transaction_queue(c, cmd, argc, argv);
@@ -479,10 +475,8 @@ __attribute__((noinline)) static enum dispatch_result check_owner(struct client 
 {
 	const char *error = NULL;
 	if ((proxy.may_redirect && redirect_must_wait(cmd, argc, argv)) ||
-	    (primary_may_hold() && primary_holds(c, cmd, argc, argv, &error))) {
-		c->waits_for = WAIT_FOR_REPLIES;
-		return DISPATCH_PARK;
-	}
+	    (primary_may_hold() && primary_holds(c, cmd, argc, argv, &error)))
+		return dispatch_park(c, WAIT_FOR_REPLIES);
 	if (error) {
 		refuse(c, cmd, error);
 		primary_note_refusal(c);
@@ -515,10 +509,8 @@ __attribute__((noinline)) static enum dispatch_result run_as_sentinel(struct cli
 __attribute__((noinline)) static enum dispatch_result await_users(struct client *c)
 {
 	if (proxy.mono_ms - c->created_ms < LOADING_PATIENCE_MS ||
-	    (syncing_ms == 0 && !shards_loading() && auth_wait_ends_soon())) {
-		c->waits_for = WAIT_FOR_REPLIES;
-		return DISPATCH_PARK;
-	}
+	    (syncing_ms == 0 && !shards_loading() && auth_wait_ends_soon()))
+		return dispatch_park(c, WAIT_FOR_REPLIES);
 	client_error(c, ERR_SYNCING);
 	return DISPATCH_DONE;
 }
@@ -574,20 +566,16 @@ static enum dispatch_result reject_loading(struct client *c, const struct call *
 static enum dispatch_result await_data(struct client *c, const struct call *call,
 				       const struct shard_link *loading)
 {
-	if (loading && proxy.mono_ms - loading->down_since_ms < LOADING_PATIENCE_MS) {
-		c->waits_for = loading->index;
-		return DISPATCH_PARK;
-	}
+	if (loading && proxy.mono_ms - loading->down_since_ms < LOADING_PATIENCE_MS)
+		return dispatch_park(c, loading->index);
 	return reject_loading(c, call, ERR_LOADING);
 }
 
 static enum dispatch_result await_peers(struct client *c, const struct call *call,
 					uint64_t since_ms, const char *error)
 {
-	if (proxy.mono_ms - since_ms < LOADING_PATIENCE_MS) {
-		c->waits_for = 0; /* any shard's list is tried by the cron */
-		return DISPATCH_PARK;
-	}
+	if (proxy.mono_ms - since_ms < LOADING_PATIENCE_MS)
+		return dispatch_park(c, WAIT_FOR_CRON);
 	return reject_loading(c, call, error);
 }
 
@@ -607,8 +595,7 @@ __attribute__((noinline)) static enum dispatch_result await_parts(struct client 
 		return DISPATCH_NEXT;
 	if (gossippage_refuses_reads(proxy.gossip, proxy.mono_ms))
 		return reject_with(c, call->cmd, ERR_TORN);
-	c->waits_for = 0; /* any shard's list is tried by the cron */
-	return DISPATCH_PARK;
+	return dispatch_park(c, WAIT_FOR_CRON);
 }
 
 enum { LINK_STATUS_MS = 10 };
@@ -648,10 +635,8 @@ static enum dispatch_result check_node(struct client *c, struct call *call)
 {
 	const struct command *cmd = call->cmd;
 	/* A master's write cannot be refused with BUSY: the replica would lack it for good. */
-	if (__builtin_expect(c->user == &loader_user, 0) && scripts_busy(route_all_shards())) {
-		c->waits_for = 0; /* any shard's list is tried by the cron */
-		return DISPATCH_PARK;
-	}
+	if (__builtin_expect(c->user == &loader_user, 0) && scripts_busy(route_all_shards()))
+		return dispatch_park(c, WAIT_FOR_CRON);
 	call->admission =
 		admit_is_open() ? ADMIT_RUN : dispatch_admit(c, cmd, call->argc, call->argv);
 	if (call->admission == ADMIT_READ_ONLY)
@@ -731,19 +716,13 @@ static enum dispatch_result schedule(struct client *c, struct call *call)
 	if (!pipeline_admits(c, cmd, argc, argv, call->message_shards, &grouping))
 		return DISPATCH_WAIT;
 	call->grouping = grouping;
-	if (call->admission == ADMIT_INDEXING) {
-		c->waits_for = WAIT_FOR_INDEXING;
-		return DISPATCH_PARK;
-	}
-	if (call->admission == ADMIT_EVICTING) {
-		c->waits_for = WAIT_FOR_EVICTION;
-		return DISPATCH_PARK;
-	}
+	if (call->admission == ADMIT_INDEXING)
+		return dispatch_park(c, WAIT_FOR_INDEXING);
+	if (call->admission == ADMIT_EVICTING)
+		return dispatch_park(c, WAIT_FOR_EVICTION);
 	if (__builtin_expect(proxy.clock->import.holders != 0, 0) &&
-	    !crdt_import_admits(c, cmd, argc, argv)) {
-		c->waits_for = 0; /* any shard's list is tried by the cron */
-		return DISPATCH_PARK;
-	}
+	    !crdt_import_admits(c, cmd, argc, argv))
+		return dispatch_park(c, WAIT_FOR_CRON);
 	return DISPATCH_NEXT;
 }
 

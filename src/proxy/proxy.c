@@ -21,3 +21,10 @@ void proxy_read_clocks(void)
 	proxy.mono_ns = clock_mono_ns();
 	proxy.mono_ms = proxy.mono_ns / 1000000;
 }
+
+void proxy_only_wake(struct ev_loop *loop, struct ev_timer *timer, int events)
+{
+	(void)loop;
+	(void)timer;
+	(void)events;
+}

@@ -72,6 +72,7 @@ enum {
 
 /* What a parked client waits for: a shard (room in its ring), or one of these. */
 enum {
+	WAIT_FOR_CRON = 0, /* it tries the list of every shard */
 	WAIT_FOR_SLAB = BH_SHARDS_MAX,
 	WAIT_FOR_EVICTION,
 	WAIT_FOR_INDEXING,
@@ -446,6 +447,12 @@ enum dispatch_result {
 	DISPATCH_NEXT, /* only between the stages of dispatch(): the command goes on */
 };
 
+static inline enum dispatch_result dispatch_park(struct client *c, unsigned waits_for)
+{
+	c->waits_for = waits_for;
+	return DISPATCH_PARK;
+}
+
 /* ---- the rest ---- */
 
 /* What another proxy asks this one (control/relay.h). The bytes must be validated. */
@@ -526,6 +533,9 @@ static inline unsigned proxy_ring_index(void)
 /* Returns the number of proxies that share a limit of the node. With packed connections, those
  * are this one and the others that have clients. */
 unsigned proxy_count_in_use(void);
+
+/* The callback of a timer that only starts another turn of the event loop. */
+void proxy_only_wake(struct ev_loop *loop, struct ev_timer *timer, int events);
 
 /* Sets now_ms, mono_ms and mono_ns. */
 void proxy_read_clocks(void);

@@ -94,8 +94,7 @@ enum dispatch_result yield_admit(struct client *c, const struct command *cmd, ui
 	}
 	if (c->yield.since_ns != 0 && !awaited_are_served(c->yield.since_ns)) {
 		want_bell(true); /* the event loop fences and looks again before it sleeps */
-		c->waits_for = WAIT_FOR_BLOCKED;
-		return DISPATCH_PARK;
+		return dispatch_park(c, WAIT_FOR_BLOCKED);
 	}
 	if (may_push(cmd))
 		note_push(c, cmd, argc, argv);

@@ -45,7 +45,7 @@ static bool has_all_shards(struct client *c)
 	}
 	if (shards_absent() == 0 || c->answering != NULL)
 		return true;
-	c->waits_for = 0; /* retried at least with each cron tick */
+	c->waits_for = WAIT_FOR_CRON;
 	client_park(c);
 	return false;
 }
@@ -241,7 +241,7 @@ static void wait_or_refuse(struct client *c)
 		client_error(c, refusal);
 		return;
 	}
-	c->waits_for = 0; /* retried at least with each cron tick */
+	c->waits_for = WAIT_FOR_CRON;
 	client_park(c);
 }
 

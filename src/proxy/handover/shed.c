@@ -39,7 +39,8 @@ static struct lane {
 	uint64_t client, deadline_ms; /* while it drains */
 } lanes[TRANSFER_LANES];
 
-static struct ev_timer poll_timer; /* active while a lane is in use */
+/* Active while a lane is in use, because a target rings no doorbell. */
+static struct ev_timer poll_timer;
 
 /* Returns true if the record holds all the state that c has once it is answered. */
 static bool is_movable(const struct client *c)
@@ -64,14 +65,6 @@ static bool is_answered(const struct client *c)
 	return !c->first && !c->answering && output_bytes(&c->out) == 0;
 }
 
-/* Wakes the loop, because a target rings no doorbell. */
-static void on_poll(struct ev_loop *loop, struct ev_timer *timer, int events)
-{
-	(void)loop;
-	(void)timer;
-	(void)events;
-}
-
 /* Freezes c if it can move. Returns false if no further client can be chosen now. */
 static bool choose(struct client *c)
 {
@@ -88,7 +81,7 @@ static bool choose(struct client *c)
 	c->flags |= CLIENT_FROZEN;
 	client_update_reader(c);
 	if (!ev_is_active(&poll_timer)) {
-		ev_timer_init(&poll_timer, on_poll, POLL_S, POLL_S);
+		ev_timer_init(&poll_timer, proxy_only_wake, POLL_S, POLL_S);
 		ev_timer_start(proxy.loop, &poll_timer);
 	}
 	return --order.count > 0;

@@ -324,7 +324,7 @@ void transaction_lead_send(struct client *c)
 	struct transaction *t = c->answering;
 	if (t->needs_forecast)
 		transaction_forecast(c, t, t->at);
-	c->waits_for = 0; /* any shard's list is tried by the cron */
+	c->waits_for = WAIT_FOR_CRON;
 	c->capture = &t->of_shards;
 	const enum dispatch_result r =
 		pause_holds(t->flags) ? DISPATCH_PARK : transaction_send(c, t);

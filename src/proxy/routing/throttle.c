@@ -20,13 +20,6 @@ static uint64_t first_ms, first_limit; /* from when the first index appeared */
 static uint64_t lead_bytes = UINT64_MAX;
 static struct ev_timer timer;
 
-static void wake(struct ev_loop *loop, struct ev_timer *t, int events)
-{
-	(void)loop;
-	(void)t;
-	(void)events;
-}
-
 static uint64_t data_bytes(void)
 {
 	uint64_t bytes = 0;
@@ -83,7 +76,7 @@ bool throttle_step(void)
 	if (is_on)
 		held_version = proxy.search->held_version;
 	if (is_on && !was_on) {
-		ev_timer_init(&timer, wake, POLL_SECONDS, POLL_SECONDS);
+		ev_timer_init(&timer, proxy_only_wake, POLL_SECONDS, POLL_SECONDS);
 		ev_timer_start(proxy.loop, &timer);
 	} else if (!is_on && was_on) {
 		ev_timer_stop(proxy.loop, &timer);

@@ -55,11 +55,6 @@ static bool can_keep_parts(void)
 	return !proxy.clock->escrow.is_missing && !proxy.clock->is_wal_stalled;
 }
 
-static void on_timer(struct ev_loop *loop, struct ev_timer *timer, int events)
-{
-	(void)loop, (void)timer, (void)events; /* the event loop's next turn looks again */
-}
-
 /* The fence in sleep_word_begin() pairs with a worker's: either the look before the sleep sees its
  * part, or it sees the flag. The timer is for the escrow and for disk errors. */
 static void ask_for_wakeup(void)
@@ -70,7 +65,7 @@ static void ask_for_wakeup(void)
 		atomic_store(&proxy.page->awaits_parts, withholding != 0);
 	if (withholding == 0 || ev_is_active(&timer))
 		return;
-	ev_timer_init(&timer, on_timer, LOOK_EVERY_MS / 1000.0, 0);
+	ev_timer_init(&timer, proxy_only_wake, LOOK_EVERY_MS / 1000.0, 0);
 	ev_timer_start(proxy.loop, &timer);
 }
 

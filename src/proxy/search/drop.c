@@ -94,8 +94,7 @@ enum dispatch_result drop_route(struct client *c, const struct command *cmd, uin
 						     : ERR_BEHIND_PRIMARY);
 			return DISPATCH_DONE;
 		}
-		c->waits_for = WAIT_FOR_BARRIER;
-		return DISPATCH_PARK;
+		return dispatch_park(c, WAIT_FOR_BARRIER);
 	}
 	const struct arg name = { (const uint8_t *)DROP_INDEX_CONTINUED,
 				  sizeof(DROP_INDEX_CONTINUED) - 1 };
