@@ -54,7 +54,6 @@ static void take_proxypage(const struct control_message *msg, const struct contr
 	/* In the order of their slots: pages[i] is slot i's. */
 	BH_ASSERT(seg->index == proxy.page_count && proxy.page_count < BH_PROXIES_MAX);
 	struct proxypage *page = startup_map(msg, seg, 0, seg->writable);
-	proxy.page_slot[proxy.page_count] = seg->index;
 	proxy.pages[proxy.page_count++] = page;
 	if (seg->index == proxy.slot)
 		proxy.page = page;

@@ -71,6 +71,7 @@ static const struct client_hooks client_hooks = {
 	.destroy = transaction_close,
 	.take_messages = take_messages,
 	.memory = feature_bytes,
+	.feed_bytes = replicas_held_bytes,
 	.is_subscriber = pubsub_is_on,
 	.keeps_time = transaction_keeps_time,
 	.await_barrier = searches_await_barrier,

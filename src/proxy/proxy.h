@@ -477,7 +477,6 @@ struct proxy {
 	const struct searchpage *search;
 	struct proxypage *page;
 	const struct proxypage *pages[BH_PROXIES_MAX]; /* by slot; own included */
-	unsigned page_slot[BH_PROXIES_MAX];
 	unsigned page_count;
 	uint64_t horizon_max; /* of all that were stamped on requests */
 	struct request_segment *requests;

@@ -78,7 +78,7 @@ static bool has_another_proxy_room(void)
 {
 	for (unsigned i = 0; i < proxy.page_count; i++) {
 		const struct proxypage *page = proxy.pages[i];
-		if (proxy.page_slot[i] != proxy.slot &&
+		if (i != proxy.slot &&
 		    page->stats.connected_clients + page->stats.sentinel_clients < clients_max)
 			return is_below_maxclients();
 	}

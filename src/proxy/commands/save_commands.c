@@ -250,7 +250,6 @@ static struct save *begin(struct pending *reply)
 	struct save *s = mem_calloc(1, sizeof(*s));
 	s->has_wal = proxy.settings.appendonly;
 	s->reply = reply;
-	list_init(&s->link);
 	if (list_empty(&all_saves)) {
 		ev_timer_init(&look_timer, look, LOOK_S, LOOK_S);
 		ev_timer_start(proxy.loop, &look_timer);

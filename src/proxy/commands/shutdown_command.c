@@ -77,7 +77,6 @@ static bool request_and_wait(struct client *c, uint32_t flags)
 		 (unsigned long long)c->public_id, c->peer);
 	w.reply = pending_block(c);
 	struct waiter *kept = mem_memdup(&w, sizeof(w));
-	list_init(&kept->link);
 	list_append(&waiters, &kept->link);
 	return true;
 }

@@ -49,7 +49,6 @@ static bool enqueue(enum control_type type, const void *payload, size_t len, con
 	if (queued_bytes + len + tail_len > OUTBOX_BYTES_MAX)
 		return false;
 	struct letter *l = mem_alloc(sizeof(*l) + len + tail_len);
-	list_init(&l->link);
 	l->type = type;
 	l->len = len + tail_len;
 	memcpy(l->bytes, payload, len);

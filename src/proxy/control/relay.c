@@ -226,7 +226,6 @@ static void ask(struct client *c, enum relay_kind kind, const void *question, si
 		return;
 	}
 	struct question *q = mem_calloc(1, sizeof(*q) + len);
-	list_init(&q->link);
 	q->id = ++last_id;
 	q->kind = kind;
 	q->done = done;
@@ -455,7 +454,6 @@ static struct request *send_request(unsigned count, enum control_type type, cons
 	r->id = head.id;
 	r->users_changed_us = users_changed_us;
 	r->deadline_ms = clock_mono_ms() + RELAY_RESULT_PATIENCE_MS;
-	list_init(&r->link);
 	list_append(&requests, &r->link);
 	request_count++;
 	return r;

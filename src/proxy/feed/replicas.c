@@ -7,7 +7,6 @@
 #include "feed/link.h"
 #include "feed/roster.h"
 #include "reply/reply.h"
-#include "report/client_registry.h"
 #include "routing/feed_node.h"
 
 #define POLL_S 0.005
@@ -17,7 +16,7 @@ enum { KEEPALIVE_MS = 1000, WAIT_CUT_MS = 100 };
 static struct ev_timer timer;
 static bool is_poll_due;
 
-static size_t held_bytes(const struct client *c)
+size_t replicas_held_bytes(const struct client *c)
 {
 	const struct link *l = link_of(c);
 	return l != NULL && l->entry->state != FEED_WAITING
@@ -27,7 +26,6 @@ static size_t held_bytes(const struct client *c)
 
 void replicas_add(struct client *c, const struct psync *request)
 {
-	client_registry_set_feed_counter(held_bytes);
 	if (link_open(c, request) == NULL)
 		client_errorf(c, "NOMASTERLINK a proxy serves at most %d replicas",
 			      FEED_REPLICAS_MAX);

@@ -22,6 +22,9 @@ void replicas_add(struct client *c, const struct psync *request);
 void replicas_take_ack(const struct client *c, uint64_t offset, uint64_t durable_offset);
 void replicas_forget(const struct client *c);
 
+/* A replica's output waits in the shards' feed. Returns its bytes, or 0 for other clients. */
+size_t replicas_held_bytes(const struct client *c);
+
 /* Once a turn. Returns true if there may be more to send at once. */
 bool replicas_step(void);
 /* Returns true if an online replica has not acknowledged all writes. */

@@ -30,7 +30,6 @@ void bigmem_give(void *memory, size_t bytes)
 		return;
 	}
 	struct leaving *l = mem_alloc(sizeof(*l));
-	list_init(&l->link);
 	l->memory = memory;
 	l->bytes = bytes;
 	list_append(&leaving, &l->link);

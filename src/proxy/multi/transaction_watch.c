@@ -220,7 +220,6 @@ void transaction_forget_watcher(const struct watcher_id *id, uint64_t shards)
 	struct unwatch *u = mem_calloc(1, sizeof(*u));
 	u->id = *id;
 	u->shards = left;
-	list_init(&u->link);
 	list_append(&unwatches, &u->link);
 }
 

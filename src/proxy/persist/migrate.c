@@ -326,24 +326,9 @@ static const char *element(const struct buf *answer, size_t *at, struct resp_hea
 	return p;
 }
 
-/* Is this key to be moved still? `head` and `p` are what was answered about it. */
-typedef bool (*judge_fn)(struct migration *m, struct item *it, const struct resp_head *head,
-			 const char *p);
-
-static bool is_there(struct migration *m, struct item *it, const struct resp_head *head,
-		     const char *p)
-{
-	(void)p;
-	m->is_busy |= head->type == '+';
-	it->since = head->type == ':' ? (uint64_t)head->value : 0;
-	return !head->is_nil;
-}
-
 /* The other server's answers: +OK, or +PONG and :1 for one that is not here any more. */
-static bool is_taken(struct migration *m, struct item *it, const struct resp_head *head,
-		     const char *p)
+static bool is_taken(struct migration *m, const struct resp_head *head, const char *p)
 {
-	(void)it;
 	if (head->type == '-')
 		note_error(m, "ERR Target instance replied with error: ", p + 1,
 			   (size_t)head->value);
@@ -353,17 +338,20 @@ static bool is_taken(struct migration *m, struct item *it, const struct resp_hea
 	return head->type == '+' && p[1] == 'O';
 }
 
-static bool is_left(struct migration *m, struct item *it, const struct resp_head *head,
+/* Is this key to be moved still? `head` and `p` are what this stage has learned about it. */
+static bool is_kept(struct migration *m, struct item *it, const struct resp_head *head,
 		    const char *p)
 {
-	(void)m;
-	(void)it;
-	(void)p;
-	return head->value == 0;
+	if (m->stage == STAGE_SEND)
+		return is_taken(m, head, p);
+	if (m->stage == STAGE_REMOVE)
+		return head->value == 0;
+	m->is_busy |= head->type == '+';
+	it->since = head->type == ':' ? (uint64_t)head->value : 0;
+	return !head->is_nil;
 }
 
-/* Keeps those keys of which the judge says so. */
-static void sift(struct migration *m, const struct buf *answer, judge_fn judge)
+static void sift(struct migration *m, const struct buf *answer)
 {
 	struct resp_head head;
 	size_t at = 0;
@@ -372,7 +360,7 @@ static void sift(struct migration *m, const struct buf *answer, judge_fn judge)
 		const char *p = element(answer, &at, &head);
 		if (!p)
 			note_error(m, "", CUT_SHORT, sizeof(CUT_SHORT) - 1);
-		else if (judge(m, &m->items[i], &head, p))
+		else if (is_kept(m, &m->items[i], &head, p))
 			m->items[kept++] = m->items[i];
 	}
 	m->count = kept;
@@ -381,7 +369,7 @@ static void sift(struct migration *m, const struct buf *answer, judge_fn judge)
 static void looked(struct migration *m)
 {
 	m->is_busy = false;
-	sift(m, &m->answer, is_there);
+	sift(m, &m->answer);
 	if (m->count == 0) {
 		end(m, m->round > 0 ? "OK" : "NOKEY");
 	} else if (m->is_busy) {
@@ -401,7 +389,7 @@ static void greeted(struct migration *m)
 	struct resp_head head;
 	const char *p;
 	for (size_t at = 0; (p = element(&m->migrator->answer, &at, &head)) != NULL;)
-		(void)is_taken(m, NULL, &head, p);
+		(void)is_taken(m, &head, p);
 	m->is_broken = m->error[0] != '\0';
 	if (m->is_broken)
 		end(m, "");
@@ -411,7 +399,7 @@ static void greeted(struct migration *m)
 
 static void sent(struct migration *m)
 {
-	sift(m, &m->migrator->answer, is_taken);
+	sift(m, &m->migrator->answer);
 	if (m->copies || m->count == 0)
 		end(m, "OK");
 	else
@@ -421,7 +409,7 @@ static void sent(struct migration *m)
 static void removed(struct migration *m)
 {
 	uint32_t before = m->count;
-	sift(m, &m->answer, is_left);
+	sift(m, &m->answer);
 	proxy_stats()->migrated_keys += before - m->count;
 	if (m->count == 0) {
 		end(m, "OK");
@@ -609,7 +597,6 @@ void migrate_begin(struct client *c, const struct migrate_wish *wish)
 	take_names(m, wish);
 	m->reply = pending_block(c);
 	m->moved_ms = proxy.mono_ms;
-	list_init(&m->link);
 	list_append(&migrations, &m->link);
 	proxy_stats()->migrations++;
 }

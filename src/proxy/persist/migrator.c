@@ -121,7 +121,6 @@ struct migrator *migrator_reuse(const struct buf *greeting)
 		    memcmp(m->greeting.data, greeting->data, greeting->len) != 0)
 			continue;
 		list_remove(&m->link);
-		list_init(&m->link);
 		idle_count--;
 		m->is_reused = true;
 		return m;

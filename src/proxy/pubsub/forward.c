@@ -102,7 +102,6 @@ static void post(unsigned shard, const struct message_forwarded *head, const str
 		return;
 	}
 	struct letter *l = mem_calloc(1, sizeof(*l) + len);
-	list_init(&l->link);
 	l->shard = way_through(shard);
 	l->len = len;
 	memcpy(l->bytes, head, sizeof(*head));

@@ -44,9 +44,8 @@ void monitor_recount(void)
 {
 	uint64_t all = proxy.monitors;
 	watched_by = 0;
-	for (unsigned i = 0; i < proxy.page_count; i++) {
-		unsigned slot = proxy.page_slot[i];
-		uint64_t n = proxy.pages[i]->stats.monitor_clients;
+	for (unsigned slot = 0; slot < proxy.page_count; slot++) {
+		uint64_t n = proxy.pages[slot]->stats.monitor_clients;
 		if (slot == proxy.slot || n == 0)
 			continue;
 		watched_by |= 1u << slot;

@@ -11,47 +11,40 @@
 #include "pubsub/pubsub.h"
 #include "pubsub/tracking.h"
 #include "session/ending.h"
+#include "session/hooks.h"
 #include "session/loader.h"
 #include "session/session.h"
 
 /* Redis' letters; N for a client without any. */
 static const char *flag_letters(const struct client *c, char dst[16])
 {
+	const struct {
+		char letter;
+		bool is_on;
+	} flags[] = {
+		{ 'O', c->flags & CLIENT_MONITOR },
+		{ 'S', c->flags & CLIENT_TAKES_RDB },
+		{ 'M', c->user == &loader_user },
+		{ 'P', pubsub_is_on(c) },
+		{ 'x', transaction_length(c) >= 0 },
+		{ 'b', c->wait != WAIT_NONE && c->wait != WAIT_PARKED },
+		{ 't', c->tracking.options & TRACKING_ON },
+		{ 'R', c->tracking.options & TRACKING_BROKEN },
+		{ 'B', c->tracking.options & TRACKING_BCAST },
+		{ 'c', c->flags & CLIENT_CLOSE_AFTER_REPLY },
+		{ 'A', c->flags & CLIENT_CLOSING },
+		{ 'U', c->is_unix },
+		{ 'r', c->flags & CLIENT_READS_REPLICAS },
+		{ 'e', c->flags & CLIENT_NO_EVICT },
+		{ 'T', c->flags & CLIENT_NO_TOUCH },
+	};
 	char *at = dst;
-	if (c->flags & CLIENT_MONITOR)
-		*at++ = 'O';
-	if (c->flags & CLIENT_TAKES_RDB)
-		*at++ = 'S';
-	if (c->user == &loader_user)
-		*at++ = 'M';
-	if (pubsub_is_on(c))
-		*at++ = 'P';
-	if (transaction_length(c) >= 0)
-		*at++ = 'x';
-	if (c->wait != WAIT_NONE && c->wait != WAIT_PARKED)
-		*at++ = 'b';
-	if (c->tracking.options & TRACKING_ON)
-		*at++ = 't';
-	if (c->tracking.options & TRACKING_BROKEN)
-		*at++ = 'R';
-	if (c->tracking.options & TRACKING_BCAST)
-		*at++ = 'B';
-	if (c->flags & CLIENT_CLOSE_AFTER_REPLY)
-		*at++ = 'c';
-	if (c->flags & CLIENT_CLOSING)
-		*at++ = 'A';
-	if (c->is_unix)
-		*at++ = 'U';
-	if (c->flags & CLIENT_READS_REPLICAS)
-		*at++ = 'r';
-	if (c->flags & CLIENT_NO_EVICT)
-		*at++ = 'e';
-	if (c->flags & CLIENT_NO_TOUCH)
-		*at++ = 'T';
-	if (at == dst)
-		*at++ = 'N';
+	for (size_t i = 0; i < sizeof(flags) / sizeof(flags[0]); i++) {
+		if (flags[i].is_on)
+			*at++ = flags[i].letter;
+	}
 	*at = 0;
-	return dst;
+	return at == dst ? "N" : dst;
 }
 
 static const char *event_letters(const struct client *c)
@@ -82,19 +75,12 @@ static struct received received(const struct client *c)
 	return r;
 }
 
-static size_t (*count_feed)(const struct client *c);
-
-void client_registry_set_feed_counter(size_t (*count)(const struct client *c))
-{
-	count_feed = count;
-}
-
 void client_describe(const struct client *c, struct buf *out)
 {
 	char letters[16];
 	uint64_t now = proxy.mono_ms;
 	struct received r = received(c);
-	const size_t feed_bytes = count_feed ? count_feed(c) : 0;
+	const size_t feed_bytes = proxy.client_hooks->feed_bytes(c);
 	buf_printf(out, "id=%llu addr=%s laddr=%s fd=%d name=%s age=%llu idle=%llu flags=%s db=%u",
 		   (unsigned long long)c->public_id, c->peer, c->local, c->fd, c->name,
 		   (unsigned long long)(now - c->created_ms) / 1000,

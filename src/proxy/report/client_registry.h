@@ -56,8 +56,6 @@ struct client_filter {
 
 /* One line of CLIENT LIST. */
 void client_describe(const struct client *c, struct buf *out);
-/* A replica's output waits in the shards' feed. `count` returns its bytes, or 0 for others. */
-void client_registry_set_feed_counter(size_t (*count)(const struct client *c));
 void client_list(const struct client_filter *f, struct buf *out);
 /* Closes the clients that fit, `self` only after its reply. Returns how many fitted. */
 uint64_t client_kill(const struct client_filter *f, struct client *self);

@@ -68,7 +68,7 @@ void info_bulkhead(const struct info *i)
 	figures_write_lines(i->figures, INFO_BULKHEAD, i->out);
 	write_pools(i);
 	for (unsigned k = 0; k < proxy.page_count; k++)
-		write_proxy(i, proxy.page_slot[k], &proxy.pages[k]->stats);
+		write_proxy(i, k, &proxy.pages[k]->stats);
 	for (unsigned k = 0; k < proxy.shard_count; k++)
 		write_shard(i, &proxy.shards[k]);
 }

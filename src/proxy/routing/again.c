@@ -188,7 +188,6 @@ static bool try(struct again *a)
 	const char *refusal = NULL;
 	struct pending *p = a->pending;
 	list_remove(&a->link);
-	list_init(&a->link);
 	pending_give_slab(p, a->block_count);
 	if (blocked_gives_up(p))
 		return true;

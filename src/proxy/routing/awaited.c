@@ -51,7 +51,6 @@ void awaited_start(void)
 struct awaited *awaited_create(const struct arg *argv, const struct key_ref *keys, int count)
 {
 	struct awaited *a = mem_alloc(sizeof(*a) + (size_t)count * sizeof(a->hashes[0]));
-	list_init(&a->link);
 	a->count = count;
 	for (int i = 0; i < count; i++)
 		a->hashes[i] = hash_bytes(argv[keys[i].index].ptr, argv[keys[i].index].len);

@@ -240,7 +240,6 @@ static void cancel(unsigned shard, uint64_t client, uint64_t token, bool is_quie
 		return;
 	struct cancel *later = mem_memdup(&x, sizeof(x));
 	later->is_quiet = false;
-	list_init(&later->link);
 	list_append(&shards[shard].cancels, &later->link);
 	due |= 1ull << shard;
 }
@@ -331,10 +330,8 @@ static void add_errand(struct blocked *b, unsigned shard)
 /* They do not move any more. */
 static void link_errands(struct blocked *b)
 {
-	for (unsigned i = 0; i < b->count; i++) {
-		list_init(&b->errands[i].link);
+	for (unsigned i = 0; i < b->count; i++)
 		list_append(&shards[b->errands[i].shard].errands, &b->errands[i].link);
-	}
 }
 
 void blocked_begin(struct pending *p)

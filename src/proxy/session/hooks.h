@@ -22,6 +22,8 @@ struct client_hooks {
 	void (*take_messages)(void);
 	/* Returns the bytes that the features hold for the client. */
 	size_t (*memory)(const struct client *c);
+	/* For CLIENT LIST: as replicas_held_bytes(). */
+	size_t (*feed_bytes)(const struct client *c);
 	/* Returns true if the pubsub output limit applies. Called only if c->pubsub is set. */
 	bool (*is_subscriber)(const struct client *c);
 	/* Returns true if the client's EXEC takes over the statistics of this command, which has

@@ -99,15 +99,15 @@ void slow_sender_unref(struct slow_sender *sender)
 		mem_free(sender);
 }
 
-/* `time_us` may be 0 for the present. */
-static struct node *add(const char *peer, const char *name, uint64_t usec, uint64_t time_us)
+/* Takes over `line`. `time_us` may be 0 for the present. */
+static void add(const char *peer, const char *name, uint64_t usec, uint64_t time_us,
+		struct buf line)
 {
 	struct list *newer = &log_entries;
 	while (time_us != 0 && newer->next != &log_entries &&
 	       list_container(newer->next, struct node, link)->entry.time_us > time_us)
 		newer = newer->next;
 	struct node *n = mem_calloc(1, sizeof(*n));
-	list_init(&n->link);
 	n->entry.id = next_id++ * proxy.page_count + proxy.slot;
 	n->entry.time_us = time_us != 0 ? time_us : clock_real_us();
 	n->entry.usec = usec;
@@ -116,18 +116,14 @@ static struct node *add(const char *peer, const char *name, uint64_t usec, uint6
 	snprintf(n->name, sizeof(n->name), "%s", name);
 	n->entry.peer = n->peer;
 	n->entry.name = n->name;
+	n->line = line;
+	n->entry.line = (const uint8_t *)line.data;
+	n->entry.line_len = line.len;
 	list_insert(newer, &n->link);
 	count++;
-	log_bytes += sizeof(*n);
-	return n;
-}
+	log_bytes += sizeof(*n) + line.cap;
 
-static void set_line(struct node *n)
-{
 	const uint64_t max_len = n->entry.max_len;
-	n->entry.line = (const uint8_t *)n->line.data;
-	n->entry.line_len = n->line.len;
-	log_bytes += n->line.cap;
 	while (count > max_len || (!budget_allows(POOL_SLOWLOG, log_bytes) && count > 1))
 		drop(list_container(log_entries.prev, struct node, link));
 }
@@ -146,9 +142,9 @@ void slowlog_add(const struct client *c, uint64_t usec, const struct command *cm
 	if (slow < 0 || usec < (uint64_t)slow || (cmd->flags & CMD_SKIP_SLOWLOG) ||
 	    proxy.settings.slowlog_max_len == 0)
 		return;
-	struct node *n = add(c->peer, c->name, usec, c->exec_time_us);
-	pack(&n->line, cmd, argc, argv);
-	set_line(n);
+	struct buf line = { 0 };
+	pack(&line, cmd, argc, argv);
+	add(c->peer, c->name, usec, c->exec_time_us, line);
 }
 
 void slowlog_keep(struct pending *p, const struct command *cmd, uint32_t argc,
@@ -163,9 +159,9 @@ static void add_packed(const char *peer, const char *name, uint64_t usec, uint64
 {
 	if (proxy.settings.slowlog_max_len == 0)
 		return;
-	struct node *n = add(peer, name, usec, time_us);
-	buf_append(&n->line, line, len);
-	set_line(n);
+	struct buf copy = { 0 };
+	buf_append(&copy, line, len);
+	add(peer, name, usec, time_us, copy);
 }
 
 static void add_sent(const struct pending *p, uint64_t usec, const void *line, size_t len)
