@@ -1,5 +1,5 @@
 /* The text of INFO: which sections there are, and how lines look. What they say is in figures.def,
- * info_redis.c and proxy/report/info_bulkhead.c.
+ * info_redis.c and proxy/commands/info_command.c.
  *
  * A field that stands for something Bulkhead does not have is left out, unless monitoring tools ask
  * for it and a plain 0 or "ok" is the truth.

@@ -22,7 +22,6 @@
 #include "budget.h"
 #include "commands/commands.h"
 #include "commands/crdt_commands.h"
-#include "commands/table.h"
 #include "direct.h"
 #include "dispatch/dispatch-local.h"
 #include "multi/transaction.h"
@@ -268,11 +267,18 @@ static void ran_here(const struct client *c, const struct command *cmd, uint32_t
 	dispatch_ran_until(c, cmd, argc, argv, is_error, clock_mono_ns());
 }
 
+static const proxy_command_fn handlers[COMMAND__COUNT] = {
+#define COMMAND(number, row, name, parent, arity, where, ...) \
+	ONLY_PROXY_##where([COMMAND_##row] = proxy_##row, )
+#include "bulkhead/command/table.def"
+#undef COMMAND
+};
+
 static enum dispatch_result run_handler(struct client *c, const struct command *cmd, uint32_t argc,
 					const struct arg *argv)
 {
 	uint64_t errors = proxy_stats()->error_replies;
-	proxy_handler(cmd->id)(c, argc, argv);
+	handlers[cmd->id](c, argc, argv);
 	if (c->wait == WAIT_PARKED)
 		return DISPATCH_PARK;
 	if (c->wait == WAIT_ANSWER && c->last) {

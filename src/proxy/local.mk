@@ -46,7 +46,6 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/commands/shutdown_command.c \
 	src/proxy/commands/slowlog_commands.c \
 	src/proxy/commands/sync_commands.c \
-	src/proxy/commands/table.c \
 	src/proxy/commands/tracking_commands.c \
 	src/proxy/commands/transaction_commands.c \
 	src/proxy/control/outbox.c \
@@ -116,8 +115,6 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/report/client_registry.c \
 	src/proxy/report/figures.c \
 	src/proxy/report/hotkeys.c \
-	src/proxy/report/info_bulkhead.c \
-	src/proxy/report/info_peers.c \
 	src/proxy/routing/absent.c \
 	src/proxy/routing/admit.c \
 	src/proxy/routing/again.c \
@@ -130,7 +127,6 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/routing/busy.c \
 	src/proxy/routing/draft.c \
 	src/proxy/routing/early.c \
-	src/proxy/routing/feed_node.c \
 	src/proxy/routing/group.c \
 	src/proxy/routing/loaded.c \
 	src/proxy/routing/narrow.c \
@@ -160,18 +156,15 @@ src_proxy_libproxy_a_SOURCES = \
 	src/proxy/sentinel/view.c \
 	src/proxy/session/consumers.c \
 	src/proxy/session/ending.c \
-	src/proxy/session/loader.c \
 	src/proxy/session/move.c \
 	src/proxy/session/pause.c \
 	src/proxy/session/session.c \
 	src/proxy/stats/cross_shard.c \
 	src/proxy/stats/latency.c \
-	src/proxy/stats/latency_series.c \
 	src/proxy/stats/slowlog.c \
 	src/proxy/stats/slowlog_line.c \
 	src/proxy/stats/spans.c \
 	src/proxy/stats/stats.c \
-	src/proxy/util/quote.c \
 	src/proxy/util/redact.c \
 	src/proxy/util/table.c \
 	src/proxy/waits.c \

@@ -7,9 +7,9 @@
 #include <string.h>
 
 #include "../../src/proxy/commands/commands.h"
-#include "../../src/proxy/report/info.h"
 #include "../../src/proxy/stats/latency.h"
 #include "bulkhead/base/buf.h"
+#include "bulkhead/info/info.h"
 
 START_TEST(sizes)
 {

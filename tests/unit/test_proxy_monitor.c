@@ -7,7 +7,6 @@
 #include <string.h>
 
 #include "../../src/proxy/pubsub/monitor.h"
-#include "../../src/proxy/util/quote.h"
 #include "../../src/proxy/util/redact.h"
 #include "bulkhead/base/buf.h"
 

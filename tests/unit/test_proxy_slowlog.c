@@ -12,6 +12,8 @@
 #include "bulkhead/base/buf.h"
 #include "bulkhead/base/rand.h"
 
+#define SLOW_LINE_BYTES_MAX (4 + SLOW_ARGS_MAX * (4 + SLOW_ARG_BYTES))
+
 static struct buf line, shown;
 
 static void setup(void)

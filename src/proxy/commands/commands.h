@@ -14,20 +14,23 @@
 
 struct client;
 
-/* clang-format off */
-#define DECLARE_RUN_PROXY(row) \
-	void proxy_##row(struct client *c, uint32_t argc, const struct arg *argv);
-#define DECLARE_RUN_CONTAINER(row)
-#define DECLARE_RUN_ONE(row)
-#define DECLARE_RUN_SPLIT(row)
-#define DECLARE_RUN_ALL(row)
-#define DECLARE_RUN_SCAN(row)
-#define DECLARE_RUN_CHANNEL(row)
-#define DECLARE_RUN_HOME(row)
-#define DECLARE_RUN_HOME_ALL(row)
-#define DECLARE_RUN_SCRIPT(row)
+typedef void (*proxy_command_fn)(struct client *c, uint32_t argc, const struct arg *argv);
 
-#define COMMAND(number, row, name, parent, arity, where, ...) DECLARE_##where(row)
+/* clang-format off */
+/* ONLY_PROXY_##where(text) keeps the text only for the rows with RUN_PROXY. */
+#define ONLY_PROXY_RUN_PROXY(...) __VA_ARGS__
+#define ONLY_PROXY_RUN_CONTAINER(...)
+#define ONLY_PROXY_RUN_ONE(...)
+#define ONLY_PROXY_RUN_SPLIT(...)
+#define ONLY_PROXY_RUN_ALL(...)
+#define ONLY_PROXY_RUN_SCAN(...)
+#define ONLY_PROXY_RUN_CHANNEL(...)
+#define ONLY_PROXY_RUN_HOME(...)
+#define ONLY_PROXY_RUN_HOME_ALL(...)
+#define ONLY_PROXY_RUN_SCRIPT(...)
+
+#define COMMAND(number, row, name, parent, arity, where, ...) \
+	ONLY_PROXY_##where(void proxy_##row(struct client *, uint32_t, const struct arg *);)
 #include "bulkhead/command/table.def"
 #undef COMMAND
 /* clang-format on */

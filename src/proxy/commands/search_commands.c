@@ -13,10 +13,21 @@
 #include "reply/reply.h"
 #include "search/requests.h"
 
-void proxy_ft_aggregate(struct client *c, uint32_t argc, const struct arg *argv)
-{
-	searches_run(c, COMMAND_ft_aggregate, argc, argv);
-}
+/* clang-format off */
+#define SEARCH(row) \
+	void proxy_##row(struct client *c, uint32_t argc, const struct arg *argv) \
+	{ \
+		searches_run(c, COMMAND_##row, argc, argv); \
+	}
+SEARCH(ft_aggregate)
+SEARCH(ft_explain)
+SEARCH(ft_explaincli)
+SEARCH(ft_hybrid)
+SEARCH(ft_info)
+SEARCH(ft_profile)
+SEARCH(ft_search)
+SEARCH(ft_tagvals)
+/* clang-format on */
 
 /* Cluster clients send a command without keys to any node. Returns the redirection to the node that
  * has the cursor, or NULL. A command is redirected only once. */
@@ -37,41 +48,6 @@ void proxy_ft_cursor(struct client *c, uint32_t argc, const struct arg *argv)
 		client_error(c, redirection);
 	else
 		searches_run(c, COMMAND_ft_cursor, argc, argv);
-}
-
-void proxy_ft_explain(struct client *c, uint32_t argc, const struct arg *argv)
-{
-	searches_run(c, COMMAND_ft_explain, argc, argv);
-}
-
-void proxy_ft_explaincli(struct client *c, uint32_t argc, const struct arg *argv)
-{
-	searches_run(c, COMMAND_ft_explaincli, argc, argv);
-}
-
-void proxy_ft_hybrid(struct client *c, uint32_t argc, const struct arg *argv)
-{
-	searches_run(c, COMMAND_ft_hybrid, argc, argv);
-}
-
-void proxy_ft_info(struct client *c, uint32_t argc, const struct arg *argv)
-{
-	searches_run(c, COMMAND_ft_info, argc, argv);
-}
-
-void proxy_ft_profile(struct client *c, uint32_t argc, const struct arg *argv)
-{
-	searches_run(c, COMMAND_ft_profile, argc, argv);
-}
-
-void proxy_ft_search(struct client *c, uint32_t argc, const struct arg *argv)
-{
-	searches_run(c, COMMAND_ft_search, argc, argv);
-}
-
-void proxy_ft_tagvals(struct client *c, uint32_t argc, const struct arg *argv)
-{
-	searches_run(c, COMMAND_ft_tagvals, argc, argv);
 }
 
 /* Writes what HELP has between an option's name and its value. */

@@ -14,7 +14,6 @@
 #include "pubsub/monitor.h"
 #include "reply/reply.h"
 #include "report/figures.h"
-#include "routing/feed_node.h"
 #include "routing/route.h"
 #include "routing/shards.h"
 #include "session/session.h"

@@ -8,8 +8,8 @@
 #include "holds.h"
 #include "proxy.h"
 #include "reply/merge.h"
-#include "routing/feed_node.h"
 #include "routing/route.h"
+#include "routing/shards.h"
 
 /* A cut that serializes large values is followed by a pause of so many times its duration. */
 enum { PAUSE_FACTOR = 4, PAUSE_MS_MAX = 1000, RETRY_MS = 100 };

@@ -25,7 +25,7 @@
 #include "feed/roster.h"
 #include "proxy.h"
 #include "reply/reply.h"
-#include "routing/feed_node.h"
+#include "routing/shards.h"
 #include "session/session.h"
 
 #define NO_CUT "TRYAGAIN the shards cannot make a cut now"

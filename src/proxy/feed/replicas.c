@@ -7,7 +7,7 @@
 #include "feed/link.h"
 #include "feed/roster.h"
 #include "reply/reply.h"
-#include "routing/feed_node.h"
+#include "routing/shards.h"
 
 #define POLL_S 0.005
 

@@ -6,7 +6,7 @@
 #include "bulkhead/ipc/region.h"
 #include "budget.h"
 #include "proxy.h"
-#include "routing/feed_node.h"
+#include "routing/shards.h"
 
 enum { SHOWN_MS = 60000 }; /* a replica that cannot resume stays in the table for so long */
 

@@ -14,7 +14,7 @@
 #include "feed/link.h"
 #include "feed/roster.h"
 #include "reply/reply.h"
-#include "routing/feed_node.h"
+#include "routing/shards.h"
 #include "session/session.h"
 
 enum { OWED_MAX = OUTPUT_SLICE_BYTES, LISTED_BYTES = 70 };

@@ -12,7 +12,7 @@
 #include "feed/roster.h"
 #include "persist/export.h"
 #include "reply/reply.h"
-#include "routing/feed_node.h"
+#include "routing/shards.h"
 #include "session/ending.h"
 #include "session/loader.h"
 #include "session/session.h"

@@ -16,6 +16,16 @@ enum {
 	MONITOR_BACKLOG_BYTES = 1 << 20, /* lines that wait for one other proxy; more are dropped */
 };
 
+/* Appends the `n` bytes at `p` in double quotes, as MONITOR shows them: backslash and quote
+ * escaped, \n \r \t \a \b by name, everything that is not printable ASCII as \xhh. */
+void quote_append(struct buf *out, const void *p, size_t n);
+
+enum { MONITOR_LINE_BYTES = 16 << 20 }; /* what does not fit a line is left out of it */
+
+/* The line about one command: "+seconds.micros [db address] \"cmd\" \"arg\" …\r\n". */
+void monitor_line(struct buf *out, uint64_t now_us, unsigned db, const char *peer, uint32_t argc,
+		  const struct arg *argv);
+
 /* Is the command shown when it is sent? */
 static inline bool monitor_shows(const struct command *cmd)
 {

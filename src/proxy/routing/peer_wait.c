@@ -5,7 +5,7 @@
 #include "bulkhead/mesh/page.h"
 #include "proxy.h"
 #include "reply/written.h"
-#include "routing/feed_node.h"
+#include "routing/shards.h"
 #include "session/session.h"
 
 #define ERR_LOST \

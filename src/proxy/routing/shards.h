@@ -2,6 +2,7 @@
 #ifndef BULKHEAD_PROXY_ROUTING_SHARDS_H
 #define BULKHEAD_PROXY_ROUTING_SHARDS_H
 
+#include "bulkhead/feed/reader.h"
 #include "bulkhead/mesh/mesh.h"
 #include "proxy.h"
 
@@ -72,5 +73,9 @@ uint64_t shards_serving(void);
 bool shards_is_occupied(const struct shardpage *page);
 /* Where to run what any shard can: the first one, unless something long occupies it. */
 unsigned shards_any(void);
+
+/* Returns the pages of the present shards and proxies, for reading the feed of Redis replicas.
+ * Valid until the end of the turn. */
+const struct feed_node *feed_node(void);
 
 #endif

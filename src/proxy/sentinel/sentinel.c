@@ -8,7 +8,6 @@
 #include "acl/sentinel_access.h"
 #include "acl/users.h"
 #include "commands/commands.h"
-#include "commands/table.h"
 #include "pubsub/pubsub.h"
 #include "redirect/redirect.h"
 #include "reply/reply.h"

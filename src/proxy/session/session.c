@@ -22,6 +22,7 @@
 #include "reply/pending.h"
 #include "session/consumers.h"
 #include "session/hooks.h"
+#include "session/loader.h"
 #include "session/move.h"
 #include "session/pause.h"
 #include "stats/latency.h"
@@ -37,6 +38,10 @@ static struct table by_id, moved_by_public_id;
 static struct list hung_up = { &hung_up, &hung_up }; /* oldest first */
 static uint64_t hung_up_count;
 static uint64_t sentinel_count; /* without those that have hung up */
+
+/* Not in the table of users: nobody can authenticate as it, and ACL changes do not affect it. */
+struct user loader_user = { .name = { (const uint8_t *)"(loader)", sizeof("(loader)") - 1 },
+			    .is_unlimited = true };
 
 static void publish_count(void)
 {

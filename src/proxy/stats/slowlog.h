@@ -16,9 +16,6 @@
 struct client;
 struct pending;
 
-/* What is kept of a command line, in the form of a REPLY_SLOW. */
-#define SLOW_LINE_BYTES_MAX (4 + SLOW_ARGS_MAX * (4 + SLOW_ARG_BYTES))
-
 struct slow_entry {
 	uint64_t id;
 	uint64_t time_us; /* wall clock */
@@ -29,7 +26,7 @@ struct slow_entry {
 	size_t line_len;
 };
 
-/* Packs a command line. */
+/* Packs a command line, in the form of a REPLY_SLOW. */
 void slow_pack(struct buf *out, uint32_t argc, const struct arg *argv);
 /* Is this a packed command line? */
 bool slow_is_valid(const uint8_t *line, size_t len);
