@@ -1,5 +1,6 @@
 """CLIENT and its subcommands, HELLO, RESET, SELECT, ECHO: over one proxy and over two."""
 import contextlib
+import os
 import re
 import socket
 import threading
@@ -375,8 +376,8 @@ def test_nothing_expires_during_a_pause(server, wires):
 
 def test_nothing_is_evicted_during_a_pause(server, wires):
     begin, observer, end, writer = wires
-    value = "x" * 1000
-    begin.pipeline([("SET", f"k{i}", value) for i in range(4000)])
+    # Random, because compression would make room too.
+    begin.pipeline([("SET", f"k{i}", os.urandom(1000)) for i in range(4000)])
     server.config_set("maxmemory-policy", "allkeys-random", begin)
     assert begin("CLIENT", "PAUSE", 60000, "WRITE") == "OK"
     server.config_set("maxmemory", "3000000", begin)
