@@ -403,12 +403,19 @@ static void on_death(struct ev_loop *loop, ev_io *w, int events)
 /* The worker said that it serves before its supervisor could note that. */
 static bool says_up(const struct slot *worker)
 {
-	const struct shardpage *page = node_shard_page(&worker->sup->node, worker->index);
+	struct segments *seg = &worker->sup->segments;
+	const struct shardpage *page =
+		region_map(seg->shard[worker->index].page_ro, 0, SHARDPAGE_UNDO_OFFSET, false);
+	bool is_up;
 
-	return page->magic == SHARDPAGE_MAGIC &&
-	       atomic_load_explicit(&page->generation, memory_order_relaxed) ==
-		       worker->generation &&
-	       atomic_load_explicit(&page->state, memory_order_acquire) == SHARD_UP;
+	if (!page)
+		fatal(EX_OSERR, "cannot map the page of shard %u: %m", worker->index);
+	is_up = page->magic == SHARDPAGE_MAGIC &&
+		atomic_load_explicit(&page->generation, memory_order_relaxed) ==
+			worker->generation &&
+		atomic_load_explicit(&page->state, memory_order_acquire) == SHARD_UP;
+	region_unmap((void *)(uintptr_t)page, SHARDPAGE_UNDO_OFFSET);
+	return is_up;
 }
 
 /* The last words of a process whose end nobody saw; false: it has said none. */
