@@ -68,6 +68,7 @@ void proxy_config_set(struct client *c, uint32_t argc, const struct arg *argv)
 	}
 	if (!is_good) {
 		mem_free(pairs);
+		settings_wipe(&next);
 		client_error(c, error);
 		return;
 	}
