@@ -18,6 +18,7 @@
 #include "bulkhead/ipc/startup.h"
 #include "attach.h"
 #include "blocking/departed.h"
+#include "checkpoint/saver.h"
 #include "checkpoint/snapshot.h"
 #include "crash.h"
 #include "exit_pipe.h"
@@ -27,6 +28,7 @@
 #include "request/script.h"
 #include "request/search_host.h"
 #include "reshard.h"
+#include "stop.h"
 #include "wal/log.h"
 #include "wal/spill_file.h"
 #include "worker.h"
@@ -324,4 +326,15 @@ bool worker_glance_at_control(struct worker *w)
 				close(msg.fd);
 		}
 	}
+}
+
+void worker_install_hooks(struct worker *w)
+{
+	w->hooks = (struct worker_hooks){
+		.read_control = worker_read_control,
+		.read_control_while_loading = worker_read_control_while_loading,
+		.glance_at_control = worker_glance_at_control,
+		.stop = worker_stop,
+		.checkpoint_answer = saver_told,
+	};
 }

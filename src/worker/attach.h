@@ -4,6 +4,8 @@
 
 #include "worker.h"
 
+/* Sets w->hooks, before anything else uses the worker. */
+void worker_install_hooks(struct worker *w);
 /* Handles every message that is waiting; at end of file the worker is to stop. */
 void worker_read_control(struct worker *w);
 /* In the middle of a request that takes long: takes the messages without which no proxy could be

@@ -1,8 +1,7 @@
-/* What the lower layers ask about causal mode; causal.c applies the rounds. */
+/* What the lower layers ask about causal mode; request/loop.c applies the rounds. */
 #include "causal_state.h"
 
 #include "bulkhead/store/gate.h"
-#include "crossshard/bell.h"
 
 static uint64_t bound(void *context)
 {

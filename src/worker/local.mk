@@ -9,7 +9,6 @@ src_worker_libworker_a_SOURCES = \
 	src/worker/blocking/narrowed.c \
 	src/worker/blocking/waiters.c \
 	src/worker/blocking/waiters_serve.c \
-	src/worker/causal.c \
 	src/worker/causal_state.c \
 	src/worker/checkpoint/copier.c \
 	src/worker/checkpoint/saver.c \
@@ -17,7 +16,6 @@ src_worker_libworker_a_SOURCES = \
 	src/worker/checkpoint/saver_thread.c \
 	src/worker/checkpoint/snapshot.c \
 	src/worker/crash.c \
-	src/worker/crossshard/bell.c \
 	src/worker/crossshard/fence.c \
 	src/worker/crossshard/fence_home.c \
 	src/worker/crossshard/fence_part.c \
@@ -28,14 +26,12 @@ src_worker_libworker_a_SOURCES = \
 	src/worker/crossshard/wait.c \
 	src/worker/exit_pipe.c \
 	src/worker/format.c \
-	src/worker/hooks.c \
 	src/worker/life.c \
 	src/worker/memory/budget.c \
 	src/worker/memory/claim.c \
 	src/worker/memory/compressor.c \
 	src/worker/memory/defragger.c \
 	src/worker/memory/eviction.c \
-	src/worker/memory/history.c \
 	src/worker/memory/huge_pages.c \
 	src/worker/memory/room.c \
 	src/worker/memory/training.c \
@@ -74,7 +70,6 @@ src_worker_libworker_a_SOURCES = \
 	src/worker/stop.c \
 	src/worker/successor.c \
 	src/worker/upkeep.c \
-	src/worker/verify.c \
 	src/worker/wal/log.c \
 	src/worker/wal/log_checkpoint.c \
 	src/worker/wal/log_escrow.c \

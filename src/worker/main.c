@@ -34,7 +34,6 @@
 #include "attach.h"
 #include "blocking/departed.h"
 #include "checkpoint/saver.h"
-#include "hooks.h"
 #include "life.h"
 #include "memory/huge_pages.h"
 #include "memory/room.h"
@@ -210,7 +209,7 @@ int main(int argc, char **argv, char **envp)
 	proctitle_set("bulkhead-worker: shard %u", w.index);
 	w.loop = loop_create();
 	signal(SIGPIPE, SIG_IGN);
-	hooks_install(&w);
+	worker_install_hooks(&w);
 	buf_init(&w.reply);
 	request_body_init(&w.body);
 	script_host_start(&w);

@@ -20,7 +20,7 @@ struct replication {
 	size_t sent; /* of `out` */
 	bool needs_maintenance, has_gossip_ticked;
 	uint64_t quiet_end, quiet_ms; /* the backlog's end, and how long it has been there */
-	uint64_t little_history_ms;   /* see memory/history.c */
+	uint64_t little_history_ms;   /* see memory/room.c */
 };
 
 /* After recovery, before the first write. Converts standalone data; ends the process if the data

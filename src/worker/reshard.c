@@ -16,7 +16,6 @@
 #include "bulkhead/log/reshard_stream.h"
 #include "bulkhead/net/loop.h"
 #include "causal_state.h"
-#include "crossshard/bell.h"
 #include "request/link_set.h"
 #include "request/loop.h"
 

@@ -12,6 +12,7 @@
  *
  * Every step may be cut short by another kill and is repeated by the next successor.
  */
+#include <inttypes.h>
 #include <string.h>
 #include <sysexits.h>
 
@@ -21,6 +22,7 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/crdt/backlog.h"
 #include "bulkhead/store/arena.h"
+#include "bulkhead/store/keyspace.h"
 #include "bulkhead/store/tx.h"
 #include "crossshard/fence.h"
 #include "format.h"
@@ -35,7 +37,6 @@
 #include "request/search_host.h"
 #include "request/serve.h"
 #include "successor.h"
-#include "verify.h"
 #include "wal/log.h"
 #include "worker.h"
 
@@ -65,6 +66,61 @@ static bool page_is_usable(const struct shardpage *page)
 	       page->layout_hash == arena_layout_hash();
 }
 
+static void visit_replies(const struct shard *sh, void (*visit)(const void *block, void *arg),
+			  void *arg)
+{
+	for (unsigned slot = 0; slot < BH_PROXIES_MAX; slot++) {
+		for (unsigned i = 0; i < BH_RING_GENERATIONS; i++) {
+			if (!blob_verify(sh, &sh->page->link[slot][i], visit, arg) ||
+			    !messages_verify(sh, &sh->page->backlog[slot][i], visit, arg))
+				visit(NULL, arg); /* is no block, and so fails the check */
+		}
+	}
+}
+
+static void show_progress(void *arg)
+{
+	struct worker *w = arg;
+	w->hooks.read_control_while_loading(w);
+}
+
+/* Returns why the arena cannot be kept, or NULL. */
+static const char *find_fault(struct worker *w, bool *ret_rolled_back)
+{
+	const char *why = NULL;
+	if (fence_recover(w, true))
+		tx_discard(&w->shard); /* commits, as the other shards did */
+	const enum tx_recovery recovery = tx_recover_unverified(&w->shard);
+	if (recovery == TX_RECOVERY_CORRUPT)
+		return "the undo area is corrupt";
+	*ret_rolled_back = recovery == TX_RECOVERY_ROLLED_BACK;
+	backlog_publish(&w->shard); /* a handover waits for it */
+	log_finish_predecessor(w);
+	(void)keyspace_verify_with_progress(&w->shard, visit_replies, show_progress, w, &why);
+	return why;
+}
+
+/* `worker-crash = verify` (ADR 125): ends the predecessor's open transaction, checks the arena and
+ * opens it to readers. Returns false, and logs why, if the shard has to reload.
+ *
+ * Invariant: from the rollback until the check has passed, no other process reads keys from the
+ * arena. If this process dies meanwhile, for whatever reason, its successor reloads. */
+static bool start_verified(struct worker *w, bool *ret_rolled_back)
+{
+	const uint64_t begun_ms = clock_mono_ms();
+	const char *why = find_fault(w, ret_rolled_back);
+	if (why != NULL) {
+		log_error("the memory of shard %u cannot be kept (%s): cold start", w->index, why);
+		return false;
+	}
+	(void)tx_recover(&w->shard, true);
+	w->page->verified_ms = clock_mono_ms();
+	w->page->stats.warm_starts++;
+	log_warn("verified the memory of shard %u in %" PRIu64 " ms; keeping its data", w->index,
+		 w->page->verified_ms - begun_ms);
+	return true;
+}
+
 static bool start_warm(struct worker *w, bool *ret_rolled_back)
 {
 	/* The supervisor does not learn that a warm start has turned cold until it is complete. */
@@ -79,7 +135,7 @@ static bool start_warm(struct worker *w, bool *ret_rolled_back)
 		return false;
 	}
 	if (w->go.mode == START_VERIFY)
-		return verify_take_over(w, ret_rolled_back);
+		return start_verified(w, ret_rolled_back);
 	if (fence_recover(w, true)) {
 		tx_recover_commit(&w->shard);
 		w->page->stats.warm_starts++;

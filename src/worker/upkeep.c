@@ -20,7 +20,6 @@
 #include "backlog_expiry.h"
 #include "blocking/waiters.h"
 #include "checkpoint/saver.h"
-#include "crossshard/bell.h"
 #include "crossshard/order.h"
 #include "memory/huge_pages.h"
 #include "memory/room.h"

@@ -137,7 +137,7 @@ struct group_place {
 	uint32_t stamps, member;
 };
 
-/* The only calls from a lower layer to a higher one (hooks.c). They serve long waits, so no
+/* The only calls from a lower layer to a higher one (attach.c). They serve long waits, so no
  * ordinary command goes through them. */
 struct worker_hooks {
 	void (*read_control)(struct worker *w);
@@ -250,6 +250,17 @@ struct worker {
 static inline const struct shardpage *worker_page_of(const struct worker *w, unsigned shard)
 {
 	return shard == w->index ? w->page : w->peers[shard].page;
+}
+
+/* Wakes the other workers among `shards`. */
+static inline void fence_ring(struct worker *w, uint64_t shards)
+{
+	shards &= ~(1ull << w->index);
+	for (; shards != 0; shards &= shards - 1) {
+		unsigned shard = (unsigned)__builtin_ctzll(shards);
+		if (shard < w->shards)
+			doorbell_ring(&w->worker_bells[shard]);
+	}
 }
 
 /* A sign of life during long work, as a callback whose argument is the worker. */

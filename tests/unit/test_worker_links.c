@@ -6,8 +6,8 @@
 #include <sys/mman.h>
 #include <sys/socket.h>
 
+#include "../../src/worker/attach.h"
 #include "../../src/worker/crossshard/order.h"
-#include "../../src/worker/hooks.h"
 #include "../../src/worker/request/link_set.h"
 #include "../../src/worker/request/links.h"
 #include "../../src/worker/request/loop.h"
@@ -87,7 +87,7 @@ static void start_worker(void)
 	request_body_init(&w.body);
 	for (uint32_t slot = 0; slot < PROXIES; slot++)
 		start_proxy(slot);
-	hooks_install(&w);
+	worker_install_hooks(&w);
 	worker_take_over(&w);
 	ck_assert_uint_eq(w.live_proxies, 3);
 }

@@ -4,7 +4,6 @@
 #include "bulkhead/base/settings.h"
 #include "bulkhead/command/exec.h"
 #include "checkpoint/saver-local.h"
-#include "crossshard/bell.h"
 #include "crossshard/order.h"
 #include "worker.h"
 

@@ -21,7 +21,6 @@
 #include "bulkhead/ipc/member_hints.h"
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/tx.h"
-#include "crossshard/bell.h"
 #include "crossshard/fence-local.h"
 #include "crossshard/fence.h"
 #include "crossshard/group.h"

@@ -11,7 +11,6 @@
 #include "bulkhead/store/post.h"
 #include "bulkhead/store/tx.h"
 #include "blocking/waiters.h"
-#include "crossshard/bell.h"
 #include "crossshard/fence-local.h"
 #include "crossshard/fence.h"
 #include "crossshard/group.h"

@@ -17,7 +17,6 @@
 #include "bulkhead/base/fault.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
-#include "crossshard/bell.h"
 #include "crossshard/fence-local.h"
 #include "crossshard/fence.h"
 #include "crossshard/wait.h"

@@ -5,6 +5,7 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/mem.h"
+#include "bulkhead/crdt/replica.h"
 #include "bulkhead/mesh/routes.h"
 #include "bulkhead/script/script.h"
 #include "bulkhead/store/arena.h"
@@ -13,12 +14,17 @@
 #include "bulkhead/store/scripts.h"
 #include "bulkhead/store/upkeep.h"
 #include "memory/budget.h"
-#include "memory/history.h"
 #include "request/ownership.h"
 #include "worker.h"
 
 /* 1/n of the arena is kept for what cannot be refused: parts of multis. */
 enum { ARENA_RESERVE_SHARE = 64 };
+enum {
+	/* History is dropped from 1/n below a limit, since a full shard cannot drop the others'. */
+	NEAR_SHARE = 8,
+	EXPIRE_STEP_US = 500,
+	RETRY_MS = 10, /* after a step that found little of it */
+};
 
 void upkeep_publish_memory(struct worker *w)
 {
@@ -73,6 +79,33 @@ static bool is_all_fenced(const struct worker *w)
 {
 	const struct write_fence *fence = &w->shard.fence;
 	return fence->is_in_use && partset_is_empty(&ownership_routes()->writable);
+}
+
+static bool is_near_limit(const struct worker *w)
+{
+	const struct shard *sh = &w->shard;
+	uint64_t bytes = memory_data_bytes(sh);
+	return w->is_full ||
+	       (sh->maxmemory != 0 && bytes + w->settings.maxmemory / NEAR_SHARE > sh->maxmemory) ||
+	       (sh->node_limit != 0 && bytes + bytes / NEAR_SHARE > sh->node_limit);
+}
+
+/* The history that a replica keeps for absent members gives way to clients' data (ADR 82). Near a
+ * memory limit this lets background work drop it, and above one it drops some at once. Returns true
+ * if there is more, so that no key has to be evicted and no write refused yet. */
+static bool history_make_room(struct worker *w)
+{
+	struct replication *r = &w->replication;
+	struct shard *sh = &w->shard;
+	if (r->replica == NULL || !is_near_limit(w) || !replica_note_shortage(r->replica) ||
+	    !memory_is_over(sh) || sh->now_ms - r->little_history_ms < RETRY_MS)
+		return false;
+	uint64_t before = memory_data_bytes(sh);
+	bool has_more = !sh->expire_is_off && expire_cycle(sh, 1, EXPIRE_STEP_US);
+	has_more |= replica_maintain(r->replica);
+	has_more &= memory_data_bytes(sh) < before || lazyfree_pending(sh) > 0;
+	r->little_history_ms = has_more || !memory_is_over(sh) ? 0 : sh->now_ms;
+	return has_more;
 }
 
 enum evict_result upkeep_make_room(struct worker *w)

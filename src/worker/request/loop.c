@@ -3,9 +3,10 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/fault.h"
+#include "bulkhead/ipc/region.h"
 #include "bulkhead/store/keyspace.h"
 #include "blocking/waiters.h"
-#include "causal.h"
+#include "causal_state.h"
 #include "crossshard/order.h"
 #include "memory/budget.h"
 #include "memory/room.h"
@@ -18,6 +19,40 @@
 #include "request/serve.h"
 #include "wal/log.h"
 #include "worker.h"
+
+enum { STAGING_KEEP_BYTES = 1 << 20 };
+
+static void apply_round(struct worker *w)
+{
+	uint64_t bytes = w->page->round.bytes;
+	log_note_arrival(w);
+	round_apply(w->replication.replica, &w->replication.out, worker_beat);
+	if (!w->page->round.is_in_use)
+		log_release(w); /* the next round may be another shard's alone */
+	replication_send(w);
+	w->hold.cut_position = w->page->replica.end;
+	upkeep_look_at_pause(w); /* the round may have moved the fence */
+	if (bytes > STAGING_KEEP_BYTES)
+		(void)region_punch(w->page, SHARDPAGE_STAGING_OFFSET, SHARDPAGE_STAGING_BYTES);
+	upkeep_publish_memory(w);
+	if (waiters_are_ready(w) && !waiters_are_stuck(w))
+		waiters_serve_ready(w);
+}
+
+/* Gives a round (crdt/round.h) its place among the requests: once it is decided, takes it to its
+ * point and applies it, which may run requests of any link. Returns true if the link's next record
+ * may run afterwards. With NULL, returns true if any link's may. */
+static bool causal_advance(struct worker *w, const struct link *l)
+{
+	uint64_t key;
+	enum round_state state = round_check(w->replication.replica, &key);
+	if (state != ROUND_DECIDED)
+		return state == ROUND_UNDECIDED;
+	enum advance_result result = order_advance(w, key);
+	if (result == ADVANCE_DONE)
+		apply_round(w);
+	return result == ADVANCE_DONE || (result == ADVANCE_AT_BATCH && l == order_next_link(w));
+}
 
 /* Processes the marker at the head of a ring. Returns false if it has to wait. */
 static bool pass_marker(struct worker *w, struct link *l, const struct request_head *head,

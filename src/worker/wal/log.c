@@ -33,7 +33,6 @@
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/log/unsynced.h"
 #include "bulkhead/store/tx.h"
-#include "crossshard/bell.h"
 #include "request/links.h"
 #include "wal/log-local.h"
 #include "wal/log.h"

@@ -26,7 +26,6 @@
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/log/recovery.h"
 #include "bulkhead/store/tx.h"
-#include "crossshard/bell.h"
 #include "memory/budget.h"
 #include "wal/log-local.h"
 #include "wal/log.h"
