@@ -17,6 +17,7 @@
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/ipc/startup.h"
 #include "attach.h"
+#include "bulkhead/script/script.h"
 #include "blocking/departed.h"
 #include "checkpoint/saver.h"
 #include "checkpoint/snapshot.h"
@@ -25,7 +26,6 @@
 #include "memory/room.h"
 #include "request/link_set.h"
 #include "request/placed.h"
-#include "request/script.h"
 #include "request/search_host.h"
 #include "reshard.h"
 #include "stop.h"
@@ -127,17 +127,20 @@ static void take_bell(struct worker *w, struct control_message *msg)
 	msg->fd = -1; /* kept */
 }
 
-static void worker_apply_settings(struct worker *w)
+static void apply_settings(void *arg, const char *users, size_t len)
 {
+	struct worker *w = arg;
 	const struct settings *s = &w->settings;
 	struct shard *sh = &w->shard;
+	(void)users;
+	(void)len;
 	w->shards = (unsigned)s->shards;
 	sh->databases = (unsigned)s->databases;
 	placed_use_own_settings(w);
 	sh->node_maxmemory = s->maxmemory;
 	sh->maxmemory_samples = (unsigned)s->maxmemory_samples;
 	w->usage.is_current = false;
-	script_host_apply_settings(w);
+	script_set_redis_version(s);
 	log_apply_settings(w);
 	compressor_apply_settings(w);
 	if (w->was_started) {
@@ -147,18 +150,6 @@ static void worker_apply_settings(struct worker *w)
 	}
 	if (w->ticker.loop)
 		ticker_start(&w->ticker, (unsigned)w->settings.hz);
-}
-
-static void apply_settings(void *arg, const char *users, size_t len)
-{
-	(void)users;
-	(void)len;
-	worker_apply_settings(arg);
-}
-
-static void take_config(struct worker *w, const struct control_message *msg)
-{
-	control_take_config(PROCFD_CONTROL, w->generation, msg, &w->settings, apply_settings, w);
 }
 
 static void take_proxy_dead(struct worker *w, const struct control_message *msg, bool is_in_request)
@@ -206,7 +197,8 @@ static void dispatch(struct worker *w, struct control_message *msg)
 {
 	switch (msg->head.type) {
 	case CONTROL_CONFIG:
-		take_config(w, msg);
+		control_take_config(PROCFD_CONTROL, w->generation, msg, &w->settings,
+				    apply_settings, w);
 		break;
 	case CONTROL_SEGMENT:
 		take_segment(w, msg);
@@ -230,7 +222,7 @@ static void dispatch(struct worker *w, struct control_message *msg)
 		snapshot_told(msg);
 		break;
 	case CONTROL_SEARCH_LINK:
-		search_host_connect(w, msg->fd);
+		search_host_connect(msg->fd);
 		msg->fd = -1; /* kept */
 		break;
 	case CONTROL_CHANNEL:
@@ -296,6 +288,14 @@ void worker_read_control_while_loading(struct worker *w)
 		worker_read_control(w);
 }
 
+static bool may_come_in_request(unsigned type)
+{
+	return type == CONTROL_SNAPSHOT || type == CONTROL_SNAPSHOT_END ||
+	       type == CONTROL_SEGMENT || type == CONTROL_STDERR || type == CONTROL_LOG_FILE ||
+	       type == CONTROL_LOG_TOLD || type == CONTROL_RESHARD_FD || type == CONTROL_TRAIN ||
+	       type == CONTROL_TRAINER || type == CONTROL_CHANNEL;
+}
+
 /* The next generation of a proxy waits for the acknowledgement because it clears the intent. That
  * is not looked at again before the request has ended. */
 bool worker_glance_at_control(struct worker *w)
@@ -304,27 +304,17 @@ bool worker_glance_at_control(struct worker *w)
 	for (;;) {
 		unsigned type = control_peek(PROCFD_CONTROL);
 		bool is_death = type == CONTROL_PROXY_DEAD && w->death_count < WORKER_LINKS_MAX;
-		bool is_snapshot = type == CONTROL_SNAPSHOT || type == CONTROL_SNAPSHOT_END;
-		bool is_file = type == CONTROL_SEGMENT || type == CONTROL_STDERR ||
-			       type == CONTROL_LOG_FILE || type == CONTROL_LOG_TOLD ||
-			       type == CONTROL_RESHARD_FD || type == CONTROL_TRAIN ||
-			       type == CONTROL_TRAINER;
 		if (type == CONTROL_UPGRADING)
 			return true; /* CONTROL_STOP follows */
-		if ((!is_death && !is_snapshot && !is_file && type != CONTROL_CHANNEL) ||
+		if ((!is_death && !may_come_in_request(type)) ||
 		    control_recv(PROCFD_CONTROL, &msg) != 1)
 			return type == CONTROL_STOP;
-		if (is_death) {
+		if (is_death)
 			take_proxy_dead(w, &msg, true);
-		} else if (is_snapshot) {
-			snapshot_told(&msg);
-		} else if (type == CONTROL_CHANNEL) {
-			replication_connect(w, msg.fd);
-		} else {
+		else
 			dispatch(w, &msg);
-			if (msg.fd >= 0)
-				close(msg.fd);
-		}
+		if (msg.fd >= 0)
+			close(msg.fd);
 	}
 }
 

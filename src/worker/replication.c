@@ -208,7 +208,7 @@ static void drop_front(struct buf *b, size_t n)
 		buf_free(b);
 }
 
-static void send_answers(struct worker *w)
+void replication_send(struct worker *w)
 {
 	struct replication *r = &w->replication;
 	if (r->out.len == 0)
@@ -320,7 +320,7 @@ static void on_channel(struct ev_loop *loop, struct ev_io *io, int events)
 	(void)events;
 	if (w->running != NULL)
 		return; /* a slow script polls the loop for signals; the event comes again */
-	send_answers(w);
+	replication_send(w);
 	for (bool more = true; more && r->is_connected && !is_congested(r);) {
 		const uint64_t tail = w->page->search.tail;
 		more = receive(w);
@@ -331,7 +331,7 @@ static void on_channel(struct ev_loop *loop, struct ev_io *io, int events)
 		}
 		/* Requests that congestion left in the buffer raise no further event. */
 		const bool was_congested = is_congested(r);
-		send_answers(w);
+		replication_send(w);
 		more = was_congested ||
 		       (!peer_throttle_pause(w, tail) && more && clock_mono_ns() < until_ns);
 	}
@@ -350,11 +350,6 @@ void replication_connect(struct worker *w, int fd)
 	ev_io_start(w->loop, &r->channel);
 }
 
-void replication_send(struct worker *w)
-{
-	send_answers(w);
-}
-
 void replication_flush(struct worker *w)
 {
 	struct replication *r = &w->replication;
@@ -363,7 +358,7 @@ void replication_flush(struct worker *w)
 	bool is_sending = r->out.len > 0;
 	replica_flush(r->replica, &r->out);
 	if (!is_sending)
-		send_answers(w);
+		replication_send(w);
 }
 
 bool replication_maintain(struct worker *w)

@@ -38,7 +38,6 @@ void copier_init(struct copier *c, struct worker *w, enum copier_kind kind)
 		fatal(EX_OSERR, "cannot create an eventfd for checkpoints: %s", strerror(-bell));
 	c->w = w;
 	c->fd = -1;
-	c->disk.io = &wal_disk;
 	c->disk.bell = bell;
 	c->disk.shown_job = &w->page->checkpoint.disk_job[kind];
 	c->disk.worker_bell = (struct doorbell){ .fd = w->own_bell, .sleeper = &w->page->sleep };

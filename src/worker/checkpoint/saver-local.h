@@ -25,7 +25,6 @@ struct disk_job {
 };
 
 struct disk_thread {
-	const struct wal_io *io;
 	int bell;
 	struct doorbell worker_bell;
 	_Atomic uint64_t *shown_job; /* its word of checkpoint_words.disk_job */

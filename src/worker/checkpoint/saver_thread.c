@@ -7,23 +7,23 @@
 #include "bulkhead/base/thread.h"
 #include "checkpoint/saver-local.h"
 
-static int perform(const struct wal_io *io, const struct disk_job *job)
+static int perform(const struct disk_job *job)
 {
 	int err = 0;
 	switch (job->call) {
 	case DISK_WRITE:
 	case DISK_WRITE_AND_SYNC:
-		err = wal_write_all(io, job->fd, job->from, job->bytes, job->at);
-		if (err == 0 && job->call == DISK_WRITE_AND_SYNC && io->sync(job->fd) != 0)
+		err = wal_write_all(&wal_disk, job->fd, job->from, job->bytes, job->at);
+		if (err == 0 && job->call == DISK_WRITE_AND_SYNC && wal_disk.sync(job->fd) != 0)
 			err = -errno;
 		return err;
 	case DISK_SYNC_DIRECTORY:
-		err = io->sync_directory(job->fd) != 0 ? -errno : 0;
+		err = wal_disk.sync_directory(job->fd) != 0 ? -errno : 0;
 		break;
 	case DISK_CLOSE:
 		break;
 	}
-	(void)io->close(job->fd);
+	(void)wal_disk.close(job->fd);
 	return err;
 }
 
@@ -40,7 +40,7 @@ void *disk_thread_main(void *arg)
 		if (!disk_thread_is_busy(t))
 			continue;
 		atomic_store_explicit(t->shown_job, ++jobs, memory_order_relaxed);
-		t->error = perform(t->io, &t->job);
+		t->error = perform(&t->job);
 		atomic_store_explicit(t->shown_job, 0, memory_order_relaxed);
 		atomic_store_explicit(&t->is_busy, false, memory_order_release);
 		doorbell_ring(&t->worker_bell);

@@ -86,7 +86,7 @@ static void scan(struct worker *w, struct link *l)
 	}
 }
 
-static struct link *smallest(struct worker *w)
+struct link *order_next_link(struct worker *w)
 {
 	struct link *best = NULL;
 	for (unsigned i = 0; i < w->links_used; i++) {
@@ -97,11 +97,6 @@ static struct link *smallest(struct worker *w)
 			best = l;
 	}
 	return best;
-}
-
-const struct link *order_next_link(struct worker *w)
-{
-	return smallest(w);
 }
 
 /* Processes a marker of the link's first batch. A void batch is skipped up to its end marker. */
@@ -127,7 +122,7 @@ static void run_marker(struct worker *w, struct link *l, struct request_head hea
 bool order_take_marker(struct worker *w, struct link *l, const struct request_head *head,
 		       uint64_t position)
 {
-	if (smallest(w) != l)
+	if (order_next_link(w) != l)
 		return false;
 	const bool ends_part = head->kind == REQUEST_BATCH_END && head->shards != 0;
 	run_marker(w, l, *head, position);
@@ -201,7 +196,7 @@ enum advance_result order_advance(struct worker *w, uint64_t key)
 	serve_look_around(w);
 	log_note_arrival(w);
 	for (;;) {
-		struct link *l = smallest(w);
+		struct link *l = order_next_link(w);
 		if (!l || l->multis[l->multi_head].key > key)
 			return ADVANCE_DONE;
 		if (l->multis[l->multi_head].is_batch && l->stalled_ms < BATCH_STALL_MS)
@@ -223,7 +218,7 @@ static bool is_held(struct worker *w, unsigned slot)
 
 static void watch_next_batch(struct worker *w, unsigned elapsed_ms)
 {
-	struct link *l = smallest(w);
+	struct link *l = order_next_link(w);
 	if (!l || !l->multis[l->multi_head].is_batch)
 		return;
 	uint64_t applied = link_position(w, l)->applied;

@@ -12,8 +12,8 @@ enum advance_result order_advance(struct worker *w, uint64_t key);
  * if it is not. */
 bool order_take_marker(struct worker *w, struct link *l, const struct request_head *head,
 		       uint64_t position);
-/* After ADVANCE_AT_BATCH: returns the link whose batch is next. */
-const struct link *order_next_link(struct worker *w);
+/* Returns the link whose multi or batch has the smallest key of those seen so far, or NULL. */
+struct link *order_next_link(struct worker *w);
 /* Reports proxies that stay in the middle of a publication for worker-stall-ms while somebody waits
  * for them. Called by the timer, `elapsed_ms` after the last time. */
 void order_watch(struct worker *w, unsigned elapsed_ms);

@@ -91,7 +91,7 @@ static bool may_begin(struct worker *w, const struct link *l, const struct reque
 	       command_may_share_time(w->settings.slowlog_log_slower_than) &&
 	       causal_refusal(w, &write) == NULL &&
 	       (!w->checks_ownership || ownership_leads_all()) &&
-	       serve_memory_refusal(w, &write, w->room, false) == NULL;
+	       serve_memory_refusal(w, &write, false) == NULL;
 }
 
 /* A script joins only after itself, which shows that it is quick, and only if it needs no other

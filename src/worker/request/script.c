@@ -58,7 +58,7 @@ static const char *refusal(void *arg, const struct exec *x, unsigned shard, bool
 	if (not_served)
 		return not_served;
 	if (shard == w->index)
-		return serve_memory_refusal(w, x, w->room, is_hard);
+		return serve_memory_refusal(w, x, is_hard);
 	const char *read_only = (flags & CMD_WRITE) ? clockpage_write_refusal(w->clock) : NULL;
 	if (read_only)
 		return read_only;
@@ -263,11 +263,6 @@ void script_host_forget(struct worker *w)
 	atomic_store_explicit(&w->page->script.long_shards, 0, memory_order_relaxed);
 	/* Before the next request's REQUEST_WITHDRAWN is read (proxy/routing/busy.c). */
 	atomic_thread_fence(memory_order_seq_cst);
-}
-
-void script_host_apply_settings(struct worker *w)
-{
-	script_set_redis_version(&w->settings);
 }
 
 void script_host_start(struct worker *w)

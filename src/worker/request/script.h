@@ -6,8 +6,6 @@
 
 /* Registers the handlers of scripts; once, at the start. */
 void script_host_start(struct worker *w);
-/* The settings have changed. */
-void script_host_apply_settings(struct worker *w);
 /* No script of the predecessor's runs any more. */
 void script_host_forget(struct worker *w);
 

@@ -128,9 +128,8 @@ void search_host_start(struct worker *w)
 	w->host.cut_changes = cut;
 }
 
-void search_host_connect(struct worker *w, int fd)
+void search_host_connect(int fd)
 {
-	(void)w;
 	if (channel.next_fd != 0)
 		close(channel.next_fd);
 	channel.next_fd = fd;

@@ -7,7 +7,7 @@ struct worker;
 /* Call it before the first change to the data. */
 void search_host_start(struct worker *w);
 /* Takes over a non-blocking socket, and closes the previous one. At any time. */
-void search_host_connect(struct worker *w, int fd);
+void search_host_connect(int fd);
 /* Between transactions: after each iteration of the loop, and from the timer. */
 void search_host_turn(struct worker *w);
 void search_host_tick(struct worker *w);

@@ -153,7 +153,7 @@ bool serve_admits(struct worker *w, struct exec *x, const struct request_head *h
 	if (w->checks_ownership && ownership_may_show_part(x, head))
 		refusal = ERR_TORN;
 	if (!refusal && head->kind == REQUEST_SINGLE)
-		refusal = serve_memory_refusal(w, x, w->room, false);
+		refusal = serve_memory_refusal(w, x, false);
 	if (refusal)
 		exec_refuse(x, refusal);
 	return refusal == NULL;
@@ -199,6 +199,24 @@ static void finish(struct worker *w, struct link *l, const struct request_head *
 	else if ((head->flags & REQUEST_NARROWED) && !x->needs_all)
 		(void)waiters_cancel(w, l, head->client_id); /* the next client's turn begins */
 	serve_close(w, head, x, has_run, usec);
+}
+
+/* Answers the record at `position` with an error without running it. */
+static void serve_refuse(struct worker *w, struct link *l, const struct request_head *head,
+			 uint64_t position, const char *text)
+{
+	struct exec x = { .sh = &w->shard,
+			  .cmd = &command_table[head->command < COMMAND__COUNT ? head->command : 0],
+			  .reply = &w->reply,
+			  .resp = head->resp };
+	buf_clear(&w->reply);
+	exec_error(&x, text);
+	w->last_ns = clock_mono_ns();
+	tx_begin(&w->shard);
+	finish(w, l, head, position, &x, false);
+	if (head->flags & REQUEST_FENCED)
+		fence_leave(w, head->order);
+	serve_publish(w, l);
 }
 
 void serve_reject(struct worker *w, struct link *l, const struct request_head *head,
@@ -503,21 +521,4 @@ void serve_lose(struct worker *w, struct link *l, const struct request_head *hea
 	log_error("the interrupted request fails with WORKERLOST");
 	w->page->stats.worker_lost_replies++;
 	serve_refuse(w, l, head, position, text);
-}
-
-void serve_refuse(struct worker *w, struct link *l, const struct request_head *head,
-		  uint64_t position, const char *text)
-{
-	struct exec x = { .sh = &w->shard,
-			  .cmd = &command_table[head->command < COMMAND__COUNT ? head->command : 0],
-			  .reply = &w->reply,
-			  .resp = head->resp };
-	buf_clear(&w->reply);
-	exec_error(&x, text);
-	w->last_ns = clock_mono_ns();
-	tx_begin(&w->shard);
-	finish(w, l, head, position, &x, false);
-	if (head->flags & REQUEST_FENCED)
-		fence_leave(w, head->order);
-	serve_publish(w, l);
 }

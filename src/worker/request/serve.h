@@ -18,12 +18,9 @@ void serve_request(struct worker *w, struct link *l, const struct request_head *
  * follow it there. Returns how many it has taken. */
 unsigned serve_run(struct worker *w, struct link *l, const struct request_head *head,
 		   uint64_t position);
-/* Like serve_refuse(), for the request that has crashed a predecessor. */
+/* Answers the request that has crashed a predecessor with an error, without running it. */
 void serve_lose(struct worker *w, struct link *l, const struct request_head *head,
 		uint64_t position, const char *text);
-/* Answers the record at `position` with an error without running it. */
-void serve_refuse(struct worker *w, struct link *l, const struct request_head *head,
-		  uint64_t position, const char *text);
 
 /* Loads the record's arguments, from `ahead` if they are there, and fills *x. False: the record is
  * invalid. */

@@ -58,8 +58,7 @@ static uint64_t request_bytes(const struct exec *x)
 	return bytes;
 }
 
-const char *serve_memory_refusal(struct worker *w, const struct exec *x, enum evict_result room,
-				 bool is_hard)
+const char *serve_memory_refusal(struct worker *w, const struct exec *x, bool is_hard)
 {
 	struct shard *sh = &w->shard;
 	uint32_t flags = exec_flags(x);
@@ -71,9 +70,9 @@ const char *serve_memory_refusal(struct worker *w, const struct exec *x, enum ev
 		return refusal;
 	if (!(flags & CMD_DENYOOM))
 		return w->is_full ? ERR_OOM_NODE : NULL;
-	if (room == EVICT_FAILED && memory_is_over_maxmemory(sh) && !is_hard)
+	if (w->room == EVICT_FAILED && memory_is_over_maxmemory(sh) && !is_hard)
 		return ERR_OOM;
-	bool is_short = room == EVICT_FAILED && !memory_is_over_maxmemory(sh);
+	bool is_short = w->room == EVICT_FAILED && !memory_is_over_maxmemory(sh);
 	uint64_t bytes = request_bytes(x);
 	if (is_short || w->is_full || !memory_allows(sh, bytes))
 		return ERR_OOM_NODE;

@@ -26,10 +26,9 @@ static inline bool is_replica_read(const struct exec *x)
 	return x->may.is_read_only && !(exec_flags(x) & CMD_WRITE);
 }
 
-/* What keeps this command from running for want of memory, or NULL; `room` is what came of making
- * some, and only the node's and the arena's limits count if `is_hard`. */
-const char *serve_memory_refusal(struct worker *w, const struct exec *x, enum evict_result room,
-				 bool is_hard);
+/* What keeps this command from running for want of memory, given w->room, or NULL. Only the
+ * node's and the arena's limits count if `is_hard`. */
+const char *serve_memory_refusal(struct worker *w, const struct exec *x, bool is_hard);
 /* Returns true if expired keys stay in place, unseen, while this command runs. */
 bool serve_keeps_expired(const struct worker *w, const struct exec *x);
 /* What the next transaction changes, it changes in this request. */
