@@ -66,18 +66,6 @@ static bool page_is_usable(const struct shardpage *page)
 	       page->layout_hash == arena_layout_hash();
 }
 
-static void visit_replies(const struct shard *sh, void (*visit)(const void *block, void *arg),
-			  void *arg)
-{
-	for (unsigned slot = 0; slot < BH_PROXIES_MAX; slot++) {
-		for (unsigned i = 0; i < BH_RING_GENERATIONS; i++) {
-			if (!blob_verify(sh, &sh->page->link[slot][i], visit, arg) ||
-			    !messages_verify(sh, &sh->page->backlog[slot][i], visit, arg))
-				visit(NULL, arg); /* is no block, and so fails the check */
-		}
-	}
-}
-
 static void show_progress(void *arg)
 {
 	struct worker *w = arg;
@@ -96,7 +84,7 @@ static const char *find_fault(struct worker *w, bool *ret_rolled_back)
 	*ret_rolled_back = recovery == TX_RECOVERY_ROLLED_BACK;
 	backlog_publish(&w->shard); /* a handover waits for it */
 	log_finish_predecessor(w);
-	(void)keyspace_verify_with_progress(&w->shard, visit_replies, show_progress, w, &why);
+	(void)keyspace_verify_with_progress(&w->shard, blob_visit_all, show_progress, w, &why);
 	return why;
 }
 

@@ -21,13 +21,6 @@
 
 enum { BLOBS_PER_STEP = 64 };
 
-struct blob {
-	struct blob *next;
-	uint64_t ring_end; /* reply-ring position behind the record that names this blob */
-	uint64_t len;
-	uint8_t bytes[];
-};
-
 /* The sum is not kept anywhere that a kill could leave wrong: it follows from the positions. */
 void blob_count(struct worker *w)
 {
@@ -40,19 +33,33 @@ void blob_count(struct worker *w)
 	w->shard.reply_bytes = bytes;
 }
 
-bool blob_verify(const struct shard *sh, const struct link_position *pos,
-		 void (*visit)(const void *block, void *arg), void *arg)
+static bool visit_list(const struct shard *sh, const struct blob *first, const struct blob *last,
+		       uint64_t bytes, void (*visit)(const void *block, void *arg), void *arg)
 {
-	const struct blob *last = NULL;
-	uint64_t bytes = 0;
-	for (const struct blob *b = pos->blob_first; b != NULL; last = b, b = b->next) {
+	const struct blob *visited = NULL;
+	uint64_t sum = 0;
+	for (const struct blob *b = first; b != NULL; visited = b, b = b->next) {
 		const uint64_t usable = arena_block_bytes(sh, b);
-		bytes += usable;
-		if (usable < sizeof(*b) || b->len > usable - sizeof(*b) || bytes > pos->blob_bytes)
+		sum += usable;
+		if (usable < sizeof(*b) || b->len > usable - sizeof(*b) || sum > bytes)
 			return false;
 		visit(b, arg);
 	}
-	return bytes == pos->blob_bytes && last == pos->blob_last;
+	return sum == bytes && visited == last;
+}
+
+void blob_visit_all(const struct shard *sh, void (*visit)(const void *block, void *arg), void *arg)
+{
+	for (unsigned slot = 0; slot < BH_PROXIES_MAX; slot++) {
+		for (unsigned i = 0; i < BH_RING_GENERATIONS; i++) {
+			const struct link_position *pos = &sh->page->link[slot][i];
+			const struct link_backlog *b = &sh->page->backlog[slot][i];
+			if (!visit_list(sh, pos->blob_first, pos->blob_last, pos->blob_bytes, visit,
+					arg) ||
+			    !visit_list(sh, b->first, b->last, b->bytes, visit, arg))
+				visit(NULL, arg); /* is no block, and so fails the check */
+		}
+	}
 }
 
 void blob_note_recent(struct worker *w, uint64_t bytes)
@@ -105,11 +112,6 @@ struct blob *blob_put(struct worker *w, struct link_position *pos, const struct 
 	out->len = reply->len;
 	out->arena_epoch = atomic_load_explicit(&w->page->arena_epoch, memory_order_relaxed);
 	return b;
-}
-
-void blob_set_end(struct blob *b, uint64_t ring_end)
-{
-	b->ring_end = ring_end;
 }
 
 uint64_t blob_unread_bytes(const struct link *l, const struct link_position *pos)

@@ -28,13 +28,6 @@
 
 enum { MESSAGES_PER_STEP = 64, MANY_MESSAGES_BYTES = 1 << 20 };
 
-/* A message that waits. */
-struct waiting {
-	struct waiting *next;
-	uint64_t stamp, len;
-	char bytes[];
-};
-
 static struct link_backlog *backlog_of(struct worker *w, const struct link *l)
 {
 	return &w->page->backlog[l->slot][l->index];
@@ -70,21 +63,6 @@ static bool has_room(struct worker *w, const struct link *l)
 	return reply_has_room(w, l, sizeof(struct reply_blob));
 }
 
-bool messages_verify(const struct shard *sh, const struct link_backlog *b,
-		     void (*visit)(const void *block, void *arg), void *arg)
-{
-	const struct waiting *last = NULL;
-	uint64_t bytes = 0;
-	for (const struct waiting *m = b->first; m != NULL; last = m, m = m->next) {
-		const uint64_t usable = arena_block_bytes(sh, m);
-		bytes += usable;
-		if (usable < sizeof(*m) || m->len > usable - sizeof(*m) || bytes > b->bytes)
-			return false;
-		visit(m, arg);
-	}
-	return bytes == b->bytes && last == b->last;
-}
-
 /* ---- sending ---- */
 
 /* memory_allows() ignores the heap for a small block, but many small messages can fill it. */
@@ -106,7 +84,7 @@ static void let_wait(struct worker *w, struct link_backlog *b, uint64_t stamp, c
 		     size_t len)
 {
 	struct shard *sh = &w->shard;
-	struct waiting *m = arena_alloc(sh, sizeof(*m) + len), *last = b->last;
+	struct blob *m = arena_alloc(sh, sizeof(*m) + len), *last = b->last;
 	m->next = NULL;
 	m->stamp = stamp;
 	m->len = len;
@@ -207,7 +185,7 @@ static void deliver(struct shard *sh)
 static bool send_first(struct worker *w, struct link *l, struct link_backlog *b)
 {
 	struct shard *sh = &w->shard;
-	struct waiting *m = b->first;
+	struct blob *m = b->first;
 	if (!m) {
 		const struct reply_head lost = { .kind = REPLY_MESSAGES_LOST };
 		if (!b->is_lost || !tell(w, l, lost, NULL, 0))
@@ -269,7 +247,7 @@ void messages_drop(struct worker *w, struct link *l)
 		tx_touch_quiet(sh, b, sizeof(*b));
 		b->is_lost = 0;
 		for (unsigned n = 0; n < MESSAGES_PER_STEP && b->first; n++) {
-			struct waiting *m = b->first;
+			struct blob *m = b->first;
 			b->first = m->next;
 			b->bytes -= arena_usable(sh, m);
 			arena_free(sh, m);

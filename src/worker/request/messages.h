@@ -14,9 +14,6 @@ void messages_step(struct worker *w);
 void messages_publish(struct worker *w);
 /* In a transaction: sets the link's shardpage.message_stamp. */
 void messages_set_stamp(struct worker *w, const struct link *l, uint64_t stamp);
-/* Like blob_verify(), for the messages that wait for a link. */
-bool messages_verify(const struct shard *sh, const struct link_backlog *b,
-		     void (*visit)(const void *block, void *arg), void *arg);
 /* Would messages_step() do anything? */
 bool messages_have_room(struct worker *w);
 /* Nobody will read what waits for the link. Own transactions. */

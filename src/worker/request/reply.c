@@ -71,10 +71,8 @@ static void write_blob(struct worker *w, struct link *l, struct reply_head *head
 	struct reply_blob ref;
 	struct blob *b = blob_put(w, pos, payload, &ref);
 	head->kind = head->kind == REPLY_MESSAGE ? REPLY_MESSAGE_BLOB : REPLY_BLOB;
-	head->len = sizeof(ref);
-	pos->reply_tail =
-		reply_ring_write(w->replies, l->slot, l->index, pos->reply_tail, head, &ref);
-	blob_set_end(b, pos->reply_tail);
+	write_inline(w, l, head, &ref, sizeof(ref));
+	b->ring_end = pos->reply_tail;
 }
 
 /* For a reply that nothing can hold. A write has taken effect, and its client must learn that. In a
