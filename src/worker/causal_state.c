@@ -13,7 +13,7 @@ const struct round_host *causal_host(struct worker *w)
 {
 	static struct round_host host = { .bound = bound };
 	for (unsigned i = 0; i < w->shards; i++)
-		host.pages[i] = i == w->index ? w->page : w->peers[i].page;
+		host.pages[i] = worker_page_of(w, i);
 	host.context = w;
 	return &host;
 }

@@ -69,18 +69,11 @@ static void end(struct worker *w)
 	w->page->reshard.progress = 0;
 }
 
-/* This and on_tick() only wake the main loop. */
+/* Only wakes the main loop. */
 static void on_writable(struct ev_loop *loop, struct ev_io *io, int events)
 {
 	(void)events;
 	ev_io_stop(loop, io);
-}
-
-static void on_tick(struct ev_loop *loop, struct ev_timer *timer, int events)
-{
-	(void)loop;
-	(void)timer;
-	(void)events;
 }
 
 static void begin(struct worker *w)
@@ -90,7 +83,7 @@ static void begin(struct worker *w)
 	stream.next_fd = -1;
 	w->page->reshard.progress = 0;
 	w->page->reshard.number = stream.next_number;
-	ev_timer_init(&stream.tick, on_tick, TICK_S, TICK_S);
+	ev_timer_init(&stream.tick, worker_on_wakeup, TICK_S, TICK_S);
 	ev_timer_start(w->loop, &stream.tick);
 	stream.checkpoint = checkpoint_begin_stream(&w->shard, w->shards);
 	reshard_stream_put_head(&w->shard, &stream.out);

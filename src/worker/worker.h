@@ -247,6 +247,14 @@ struct worker {
 	struct worker_hooks hooks;
 };
 
+static inline uint64_t args_bytes(uint32_t argc, const struct arg *argv)
+{
+	uint64_t bytes = 0;
+	for (uint32_t i = 0; i < argc; i++)
+		bytes += argv[i].len;
+	return bytes;
+}
+
 static inline const struct shardpage *worker_page_of(const struct worker *w, unsigned shard)
 {
 	return shard == w->index ? w->page : w->peers[shard].page;
@@ -261,6 +269,14 @@ static inline void fence_ring(struct worker *w, uint64_t shards)
 		if (shard < w->shards)
 			doorbell_ring(&w->worker_bells[shard]);
 	}
+}
+
+/* For a timer that only wakes the main loop, which then takes the next step of some work. */
+static inline void worker_on_wakeup(struct ev_loop *loop, struct ev_timer *timer, int events)
+{
+	(void)loop;
+	(void)timer;
+	(void)events;
 }
 
 /* A sign of life during long work, as a callback whose argument is the worker. */

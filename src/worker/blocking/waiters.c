@@ -262,10 +262,7 @@ static void join_key(struct waiters *t, struct waiter *wt, uint32_t arg)
 
 static uint64_t bytes_of(const struct exec *x)
 {
-	uint64_t bytes = x->argc * sizeof(*x->argv) + x->waiting->changes.len;
-	for (uint32_t i = 0; i < x->argc; i++)
-		bytes += x->argv[i].len;
-	return bytes;
+	return x->argc * sizeof(*x->argv) + x->waiting->changes.len + args_bytes(x->argc, x->argv);
 }
 
 /* Copies of the arguments, as they are to be read from now on; `at` has room for them. */

@@ -23,14 +23,6 @@ enum {
 };
 #define PACE_S 0.001
 
-/* Wakes the main loop, which takes the next step. */
-static void on_pace(struct ev_loop *loop, struct ev_timer *timer, int events)
-{
-	(void)loop;
-	(void)timer;
-	(void)events;
-}
-
 void copier_init(struct copier *c, struct worker *w, enum copier_kind kind)
 {
 	int bell = doorbell_create();
@@ -41,7 +33,7 @@ void copier_init(struct copier *c, struct worker *w, enum copier_kind kind)
 	c->disk.bell = bell;
 	c->disk.shown_job = &w->page->checkpoint.disk_job[kind];
 	c->disk.worker_bell = (struct doorbell){ .fd = w->own_bell, .sleeper = &w->page->sleep };
-	ev_timer_init(&c->pace, on_pace, PACE_S, PACE_S);
+	ev_timer_init(&c->pace, worker_on_wakeup, PACE_S, PACE_S);
 	thread_start("checkpoint", disk_thread_main, &c->disk);
 }
 

@@ -150,10 +150,7 @@ void fence_write_message(struct worker *w, struct buf *out, const struct exec *x
 
 uint64_t fence_message_bytes(uint32_t argc, const struct arg *argv)
 {
-	uint64_t bytes = sizeof(struct fence_head) + argc * sizeof(uint64_t);
-	for (uint32_t i = 0; i < argc; i++)
-		bytes += argv[i].len;
-	return bytes;
+	return sizeof(struct fence_head) + argc * sizeof(uint64_t) + args_bytes(argc, argv);
 }
 
 bool fence_read_message(struct fence_args *args, const uint8_t *at, uint64_t bytes,

@@ -10,6 +10,7 @@
 #include <sys/param.h>
 
 #include "bulkhead/base/clock.h"
+#include "bulkhead/base/list.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/command/transaction.h"
 #include "bulkhead/ipc/searchpage.h"
@@ -184,15 +185,10 @@ bool claim_spare_step(struct worker *w)
 	return ledger_reserve(&w->claim.ledger, NODE_TIGHT_PERCENT, bytes);
 }
 
-static struct worker *worker_of(struct shard *sh)
-{
-	return (struct worker *)(void *)((char *)sh - offsetof(struct worker, shard));
-}
-
 /* Not so for a peer's write, a part of a split write, or a command that frees memory. */
 static bool may_abort(struct shard *sh)
 {
-	const struct exec *x = worker_of(sh)->running;
+	const struct exec *x = list_container(sh, struct worker, shard)->running;
 	if (!x || x->is_part)
 		return false;
 	uint32_t flags = exec_flags(x);
@@ -201,7 +197,7 @@ static bool may_abort(struct shard *sh)
 
 static uint64_t publish(struct shard *sh)
 {
-	struct worker *w = worker_of(sh);
+	struct worker *w = list_container(sh, struct worker, shard);
 	blob_note_recent(w, sh->account.claimed_bytes + sh->reply_bytes);
 	book(w);
 	return taken_elsewhere(w);

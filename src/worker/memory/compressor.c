@@ -164,14 +164,6 @@ bool compressor_can_make_room(const struct worker *w)
 
 /* ---- passes ---- */
 
-/* Only wakes the main loop, which calls compressor_step(). */
-static void on_wakeup(struct ev_loop *loop, struct ev_timer *timer, int events)
-{
-	(void)loop;
-	(void)timer;
-	(void)events;
-}
-
 static uint64_t codec_ns(void)
 {
 	return codec_stats.compress_ns + codec_stats.expand_ns;
@@ -198,7 +190,7 @@ static void begin_pass(struct worker *w)
 	c->pass_ns = c->codec_ns = 0;
 	if (ev_is_active(&c->wakeup))
 		return;
-	ev_timer_init(&c->wakeup, on_wakeup, WAKEUP_S, WAKEUP_S);
+	ev_timer_init(&c->wakeup, worker_on_wakeup, WAKEUP_S, WAKEUP_S);
 	ev_timer_start(w->loop, &c->wakeup);
 }
 

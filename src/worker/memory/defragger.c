@@ -84,14 +84,6 @@ static void publish(struct worker *w)
 	st->defrag_percent = f->is_running ? running_percent(w) : 0;
 }
 
-/* Only wakes the main loop, which calls defragger_step(). */
-static void on_wakeup(struct ev_loop *loop, struct ev_timer *timer, int events)
-{
-	(void)loop;
-	(void)timer;
-	(void)events;
-}
-
 static void start(struct worker *w, unsigned percent)
 {
 	struct defragger *f = &w->defragger;
@@ -102,7 +94,7 @@ static void start(struct worker *w, unsigned percent)
 	f->begun_bytes = arena_fragmented_bytes(&w->shard);
 	f->footprint_peak = footprint(w);
 	f->scan_target = 0;
-	ev_timer_init(&f->wakeup, on_wakeup, WAKEUP_S, WAKEUP_S);
+	ev_timer_init(&f->wakeup, worker_on_wakeup, WAKEUP_S, WAKEUP_S);
 	ev_timer_start(w->loop, &f->wakeup);
 	publish(w);
 }

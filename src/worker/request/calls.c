@@ -110,10 +110,7 @@ static void note_called(struct worker *w, const struct exec *x)
 {
 	struct buf line = { 0 };
 	struct reply_called head = { .time_us = clock_real_us(), .db = x->db };
-	uint64_t bytes = 0;
-	for (uint32_t i = 0; i < x->argc; i++)
-		bytes += x->argv[i].len;
-	if (bytes > NOTES_BYTES_MAX) {
+	if (args_bytes(x->argc, x->argv) > NOTES_BYTES_MAX) {
 		note_omitted_call(w);
 		return;
 	}

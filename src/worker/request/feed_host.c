@@ -25,7 +25,7 @@ void feed_host_start(struct worker *w)
 {
 	static const struct shardpage *pages[BH_SHARDS_MAX];
 	for (unsigned i = 0; i < w->shards; i++)
-		pages[i] = i == w->index ? w->page : w->peers[i].page;
+		pages[i] = worker_page_of(w, i);
 	feed.sh = &w->shard;
 	feed.node = (struct feed_node){ pages, w->proxypages, w->shards, w->proxy_count };
 	feed.master = &w->clock->follower;

@@ -14,32 +14,18 @@
 static struct worker *worker;
 static void (*publish)(struct worker *w);
 
-static enum evict_policy policy_of(int setting)
-{
-	switch ((enum settings_maxmemory_policy)setting) {
-	case POLICY_VOLATILE_LRU:
-		return EVICT_VOLATILE_LRU;
-	case POLICY_VOLATILE_LFU:
-		return EVICT_VOLATILE_LFU;
-	case POLICY_VOLATILE_RANDOM:
-		return EVICT_VOLATILE_RANDOM;
-	case POLICY_VOLATILE_TTL:
-		return EVICT_VOLATILE_TTL;
-	case POLICY_ALLKEYS_LRU:
-		return EVICT_ALLKEYS_LRU;
-	case POLICY_ALLKEYS_LFU:
-		return EVICT_ALLKEYS_LFU;
-	case POLICY_ALLKEYS_RANDOM:
-		return EVICT_ALLKEYS_RANDOM;
-	case POLICY_VOLATILE_LRM:
-		return EVICT_VOLATILE_LRM;
-	case POLICY_ALLKEYS_LRM:
-		return EVICT_ALLKEYS_LRM;
-	case POLICY_NOEVICTION:
-		break;
-	}
-	return EVICT_NONE;
-}
+static const enum evict_policy policies[] = {
+	[POLICY_VOLATILE_LRU] = EVICT_VOLATILE_LRU,
+	[POLICY_VOLATILE_LFU] = EVICT_VOLATILE_LFU,
+	[POLICY_VOLATILE_RANDOM] = EVICT_VOLATILE_RANDOM,
+	[POLICY_VOLATILE_TTL] = EVICT_VOLATILE_TTL,
+	[POLICY_VOLATILE_LRM] = EVICT_VOLATILE_LRM,
+	[POLICY_ALLKEYS_LRU] = EVICT_ALLKEYS_LRU,
+	[POLICY_ALLKEYS_LFU] = EVICT_ALLKEYS_LFU,
+	[POLICY_ALLKEYS_RANDOM] = EVICT_ALLKEYS_RANDOM,
+	[POLICY_ALLKEYS_LRM] = EVICT_ALLKEYS_LRM,
+	[POLICY_NOEVICTION] = EVICT_NONE,
+};
 
 static struct encoding_limits limits_of(const struct settings *s)
 {
@@ -73,7 +59,7 @@ static void use_settings(struct shard *sh, const struct settings *s)
 {
 	sh->string_bytes_max = s->proto_max_bulk_len;
 	sh->limits = limits_of(s);
-	sh->policy = policy_of(s->maxmemory_policy);
+	sh->policy = policies[s->maxmemory_policy];
 	sh->lfu_log_factor = (unsigned)s->lfu_log_factor;
 	sh->lfu_decay_minutes = (unsigned)s->lfu_decay_time;
 	/* No channel: nothing is to be done. */

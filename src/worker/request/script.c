@@ -234,7 +234,7 @@ static void report(void *arg, struct exec *x)
 		.uses_epoll = ev_backend(w->loop) == EVBACKEND_EPOLL,
 	};
 	for (unsigned s = 0; s < w->shards; s++)
-		node.shards[s] = s == w->index ? w->page : w->peers[s].page;
+		node.shards[s] = worker_page_of(w, s);
 	if (ownership_answers(x))
 		return;
 	if (x->cmd->id == COMMAND_lastsave) {

@@ -41,6 +41,7 @@
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/keyspace.h"
 #include "bulkhead/store/memory.h"
+#include "request/index_args.h"
 
 #define REFUSED "EXECABORT Transaction discarded because "
 #define ERR_TOO_LARGE \
@@ -299,11 +300,9 @@ static void run_with_keys(struct exec *x, struct exec *y, unsigned shard, uint32
 /* Returns true if the name has another definition than at the last call. */
 static bool resolve(const struct shard *sh, struct searched_index *ix)
 {
-	struct catalog_entry entry, alias;
+	struct catalog_entry entry;
 	struct search_error error;
-	const struct library *lib = catalog_find(sh, CATALOG_INDEX, ix->name, &entry);
-	if (!lib && catalog_find(sh, CATALOG_ALIAS, ix->name, &alias))
-		lib = catalog_find(sh, CATALOG_INDEX, alias.text, &entry);
+	const struct library *lib = index_args_find(sh, ix->name, &entry);
 	const uint64_t definition = lib ? hash_bytes(lib->sha, sizeof(lib->sha)) : 0;
 	ix->source.definition = lib ? entry : (struct catalog_entry){ 0 };
 	if (definition == ix->definition)

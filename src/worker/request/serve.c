@@ -17,6 +17,7 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/fault.h"
+#include "bulkhead/base/list.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/command/overtaken.h"
 #include "bulkhead/command/transaction.h"
@@ -74,9 +75,7 @@ static void copy_args(struct worker *w, const struct exec *x, struct arg *argv)
 {
 	struct transaction_head head;
 	const uint32_t count = count_to_copy(x->cmd, x->argc, argv);
-	uint64_t bytes = 0;
-	for (uint32_t i = 0; i < count; i++)
-		bytes += argv[i].len;
+	const uint64_t bytes = args_bytes(count, argv);
 	buf_clear(&w->copies);
 	buf_reserve(&w->copies, bytes + 1); /* never NULL, and it does not move from here on */
 	const bool is_exec = x->cmd->id == COMMAND_shard_exec && x->argc >= TRANSACTION_ARGS;
@@ -259,14 +258,10 @@ static void serve_sample(struct worker *w, struct link *l, const struct request_
 		serve_reject(w, l, head, position, "sample of another shard's key");
 }
 
-static struct worker *worker_of(struct exec_waiting *waiting)
-{
-	return (struct worker *)(void *)((char *)waiting - offsetof(struct worker, waiting));
-}
-
 static bool cancel_waiting(struct exec *x)
 {
-	return waiters_cancel(worker_of(x->waiting), x->waiting->arg, x->client_id);
+	struct worker *w = list_container(x->waiting, struct worker, waiting);
+	return waiters_cancel(w, x->waiting->arg, x->client_id);
 }
 
 bool serve_open(struct worker *w, struct ahead *ahead, struct link *l,

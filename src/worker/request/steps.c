@@ -50,14 +50,6 @@ void serve_count(struct worker *w, const struct tally *t)
 		st->latency[t->command][latency_bucket(t->usec)]++;
 }
 
-static uint64_t request_bytes(const struct exec *x)
-{
-	uint64_t bytes = 0;
-	for (uint32_t i = 0; i < x->argc; i++)
-		bytes += x->argv[i].len;
-	return bytes;
-}
-
 const char *serve_memory_refusal(struct worker *w, const struct exec *x, bool is_hard)
 {
 	struct shard *sh = &w->shard;
@@ -73,7 +65,7 @@ const char *serve_memory_refusal(struct worker *w, const struct exec *x, bool is
 	if (w->room == EVICT_FAILED && memory_is_over_maxmemory(sh) && !is_hard)
 		return ERR_OOM;
 	bool is_short = w->room == EVICT_FAILED && !memory_is_over_maxmemory(sh);
-	uint64_t bytes = request_bytes(x);
+	uint64_t bytes = args_bytes(x->argc, x->argv);
 	if (is_short || w->is_full || !memory_allows(sh, bytes))
 		return ERR_OOM_NODE;
 	bytes = 2 * bytes + REQUEST_ARENA_SLACK + upkeep_arena_reserve(w);

@@ -103,6 +103,8 @@ void *log_writer_main(void *arg);
 void log_schedule_write(struct worker_log *log);
 
 /* log_files.c: what the supervisor is asked for. */
+/* Waits briefly for its messages and handles them. Leaves the process if it is gone. */
+void log_await_control(struct worker *w);
 /* Waits for the answer: a descriptor, which is the caller's, or a negative errno. *ret may be NULL.
  * Leaves the process if the supervisor is gone. For the writer if is_reopened is set, and else for
  * the main thread. */

@@ -413,7 +413,7 @@ static bool is_unsynced(const struct worker *w)
 static bool is_any_urgent(const struct worker *w)
 {
 	for (unsigned s = 0; s < w->shards; s++) {
-		const struct log_words *l = s == w->index ? words(w) : &w->peers[s].page->log;
+		const struct log_words *l = &worker_page_of(w, s)->log;
 		const uint64_t urgent = load(&l->urgent);
 		if (urgent != 0 && urgent > load(&l->stable))
 			return true;

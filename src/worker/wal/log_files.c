@@ -20,24 +20,26 @@ void log_send(struct worker_log *log, enum log_request request, uint64_t number)
 		(void)poll(NULL, 0, 1);
 }
 
+void log_await_control(struct worker *w)
+{
+	(void)poll(&(struct pollfd){ .fd = PROCFD_CONTROL, .events = POLLIN }, 1, POLL_MS);
+	crashpage_beat(w->crash);
+	w->hooks.read_control(w);
+	if (w->is_orphan)
+		_exit(EX_OK);
+}
+
 int log_ask(struct worker_log *log, enum log_request request, uint64_t number,
 	    struct control_log *ret)
 {
-	struct worker *w = log->w;
 	log->is_answered = false;
 	log_send(log, request, number);
 	while (!log->is_answered && log->is_reopened) {
 		(void)poll(&(struct pollfd){ .fd = log->writer_bell.fd, .events = POLLIN }, 1, -1);
 		doorbell_clear(log->writer_bell.fd);
 	}
-	while (!log->is_answered) {
-		struct pollfd control = { .fd = PROCFD_CONTROL, .events = POLLIN };
-		(void)poll(&control, 1, POLL_MS);
-		crashpage_beat(w->crash);
-		w->hooks.read_control(w);
-		if (w->is_orphan)
-			_exit(EX_OK);
-	}
+	while (!log->is_answered)
+		log_await_control(log->w);
 	if (ret)
 		*ret = log->answer;
 	int fd = log->answer_fd;

@@ -6,7 +6,6 @@
  * predecessor's file then, and opening the same one empties it. */
 #include "wal/spill_file.h"
 
-#include <poll.h>
 #include <sys/mman.h>
 #include <sysexits.h>
 #include <unistd.h>
@@ -16,8 +15,6 @@
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/store/undo_spill.h"
 #include "wal/log-local.h"
-
-enum { POLL_MS = 100 };
 
 static bool is_asked, is_rolling_back;
 static uint64_t failed_ms; /* 0: the last request has not failed */
@@ -33,13 +30,8 @@ static void ask(struct worker *w, enum spill_owner owner)
 
 static void await_answer(struct worker *w)
 {
-	while (is_asked) {
-		(void)poll(&(struct pollfd){ .fd = PROCFD_CONTROL, .events = POLLIN }, 1, POLL_MS);
-		crashpage_beat(w->crash);
-		w->hooks.read_control(w);
-		if (w->is_orphan)
-			_exit(EX_OK);
-	}
+	while (is_asked)
+		log_await_control(w);
 }
 
 void spill_file_start(struct worker *w)
