@@ -34,86 +34,10 @@ enum role {
 const char *role_name(enum role role); /* "worker" */
 
 enum control_type {
-	CONTROL_HELLO = 1,      /* role → supervisor: struct control_hello */
-	CONTROL_CONFIG,         /* → role: struct control_config + fd */
-	CONTROL_CONFIG_ACK,     /* ← role: struct control_config_ack, reason text after it */
-	CONTROL_SEGMENT,        /* → role: struct control_segment + fd */
-	CONTROL_BELL,           /* → role: struct control_bell + fd */
-	CONTROL_LISTENER,       /* → proxy, gossip: struct control_bell (index) + fd */
-	CONTROL_GO,             /* → role: struct control_go */
-	CONTROL_READY,          /* ← role: struct control_ready */
-	CONTROL_SHARD_STATE,    /* → proxy: struct control_shard_state */
-	CONTROL_PROXY_DEAD,     /* → worker: struct control_proxy_dead */
-	CONTROL_PROXY_DEAD_ACK, /* ← worker: struct control_proxy_dead */
-	CONTROL_RING_DRAINED,   /* ← worker: struct control_proxy_dead: that ring is empty now */
-	CONTROL_STOP,           /* → role: finish what is begun, mark DONE, exit 0 */
-	CONTROL_SETTINGS_SET,   /* ← proxy: struct control_request, then "name = value" lines */
-	CONTROL_SETTINGS_REWRITE, /* ← proxy: struct control_request */
-	CONTROL_USERS,            /* ← proxy: struct control_request, then words (ipc/users.h) */
-	/* → proxy: struct control_request with result, then the error, or the reply if that is not
-	 * +OK */
-	CONTROL_RESULT,
-	CONTROL_RELAY, /* proxy → supervisor → other proxies: struct control_relay, then bytes */
-	CONTROL_QUARANTINE,     /* → proxy: array of struct control_quarantine, the whole list */
-	CONTROL_SHUTDOWN,       /* ← proxy: struct control_request (SHUTDOWN command) */
-	CONTROL_LINK_VIOLATION, /* ← role: struct control_proxy_dead: that peer broke a rule */
-	CONTROL_LOG_ASK,        /* ← worker: struct control_log: about the files of its log */
-	CONTROL_LOG_FILE,       /* → worker: struct control_log + fd */
-	CONTROL_LOG_TOLD,       /* → worker: struct control_log, where there is no file to give */
-	CONTROL_EXPORT,         /* ← proxy: struct control_export: have the data written */
-	CONTROL_EXPORTER,       /* → proxy: likewise + fd, the exporter's orders (ipc/export.h) */
-	CONTROL_SNAPSHOT,       /* → worker: struct control_snapshot + fd, the file to write */
-	CONTROL_SNAPSHOT_STATE, /* ← worker: struct control_snapshot */
-	CONTROL_SNAPSHOT_CUT,   /* → proxy: struct control_snapshot: send the cut to all shards */
-	CONTROL_SNAPSHOT_END,   /* → worker: struct control_snapshot: stop, and close the file */
-	CONTROL_MIGRATE,        /* ← proxy: struct control_request: start a migrator */
-	CONTROL_MIGRATOR,       /* → proxy: likewise + fd, its socket (ipc/migrate.h) */
-	CONTROL_ESCROW,         /* → agent: struct control_escrow + fd, the log's directory */
-	CONTROL_ESCROW_MADE,    /* ← agent: struct control_escrow_made */
-	CONTROL_CREDENTIALS,    /* → role: fd, a validated bundle (base/credentials.h) */
-	CONTROL_CHANNEL, /* → worker, gossip: uint32_t shard + fd, a socket (crdt/channel.h) */
-	CONTROL_LOADER,  /* → proxy: fd, the connection of the startup loader (ADR 30) */
-	CONTROL_DIALER,  /* → gossip: fd, the socket of a new bulkhead-dialer */
-	CONTROL_DIALED,  /* dialer → gossip: struct control_dial + fd, a TCP connection */
-	CONTROL_DIAL_FAILED,    /* dialer → gossip: struct control_dial */
-	CONTROL_STDERR,         /* → role: fd, the log file after its rotation */
-	CONTROL_HOTKEYS,        /* → proxy: struct hotkeys_order (ipc/hotkeys.h) */
-	CONTROL_HOTKEYS_REPORT, /* ← proxy: struct hotkeys_report */
-	CONTROL_HANDOVER,       /* → proxy: struct control_handover + fd (ipc/handover.h) */
-	CONTROL_CONNECTION,     /* ← proxy: fd, a client's socket */
-	CONTROL_HANDED_OVER,    /* ← proxy: struct control_takeover */
-	CONTROL_TAKEOVER,       /* → proxy: struct control_takeover + fd */
-	CONTROL_MEMBERS,        /* ↔ gossip: uint64_t version, then the text of mesh/table.h */
-	CONTROL_MEMBERS_SAVED,  /* → gossip: uint64_t version */
-	CONTROL_CLUSTER,        /* ↔ gossip: struct control_cluster, then words or the answer */
-	/* → gossip: it may adopt a placement rule. ← gossip: that rule's text; or no text, once the
-	 * node has caught up on all partitions. */
-	CONTROL_COLOCATE,
-	CONTROL_RESHARD,       /* struct control_reshard (ipc/reshard.h) */
-	CONTROL_RESHARD_FD,    /* the same + fd */
-	CONTROL_UPGRADING,     /* → worker: the stop that follows need not sync the WAL */
-	CONTROL_ROLLBACK_FILE, /* → gossip: fd (mesh/file.h) */
-	CONTROL_BALANCE,       /* → proxy: struct control_balance (ipc/balance.h) */
-	/* proxy → supervisor → proxy: struct control_transfer + fd, a client's socket. A receiver
-	 * that is out of descriptors gets the message without it. */
-	CONTROL_TRANSFER,
-	CONTROL_CULPRITS,       /* ↔ gossip: an array of struct culprit (ipc/culprit.h) */
-	CONTROL_CULPRITS_TAKEN, /* → gossip: the proxies have been sent its last array */
-	CONTROL_KEY_SAMPLES,    /* ← proxy: struct key_samples (ipc/key_samples.h) */
-	CONTROL_DEFINITIONS,    /* ↔ gossip: a batch of crdt/definition.h */
-	CONTROL_PEER_ADMIN,   /* ↔ gossip: uint32_t node id, then a message of or for that node */
-	CONTROL_IMPORT_LEASE, /* ← proxy: struct control_request, then as in ipc/import.h */
-	CONTROL_SEARCH_WANTED, /* ← proxy: a request waits for the search process */
-	CONTROL_SEARCH_LINK,   /* → role: struct control_bell, the other end, + fd, a socket */
-	CONTROL_SEARCH_CACHE,  /* → search: fd, the file of its graph cache */
-	CONTROL_AUDIT,         /* ← proxy, only with audit-log: struct audit_event */
-	CONTROL_USERS_SENT,    /* → gossip: uint64_t, for mesh_note_users_sent() */
-	CONTROL_UNSENT,        /* ↔ gossip: struct control_unsent; from gossip, then bytes */
-	CONTROL_SEARCH_FILE,   /* → search: fd; before GO to load indexes, later to save them */
-	CONTROL_SEARCH_SAVE,   /* → search: enum search_save as a byte; ← the same, when done */
-	CONTROL_SPILL_FILE,    /* → gossip: fd, for base/spill.h */
-	CONTROL_TRAIN,         /* ← worker: start a trainer; → worker: that has failed */
-	CONTROL_TRAINER,       /* → worker: fd, its socket (ipc/trainer.h) */
+	CONTROL__NONE, /* no message has this type */
+#define CONTROL(type, ...) CONTROL_##type,
+#include "bulkhead/ipc/control.def"
+#undef CONTROL
 	CONTROL__COUNT
 };
 
