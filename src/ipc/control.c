@@ -38,6 +38,18 @@ static const struct control_rule {
 #undef CONTROL
 };
 
+const char *role_name(enum role role)
+{
+	static const char *const names[ROLE__COUNT] = {
+		[ROLE_SUPERVISOR] = "supervisor", [ROLE_PROXY] = "proxy",
+		[ROLE_WORKER] = "worker",         [ROLE_CTL] = "ctl",
+		[ROLE_GOSSIP] = "gossip",         [ROLE_SEARCH] = "search",
+	};
+
+	BH_ASSERT(role < ROLE__COUNT);
+	return names[role];
+}
+
 static void attach_fd(struct msghdr *msg, union control_ancillary *ancillary, int fd)
 {
 	struct cmsghdr *c;

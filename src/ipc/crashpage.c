@@ -78,26 +78,6 @@ static void put_field(struct words *w, const char *name, uint64_t v, unsigned ba
 	put_number(w, v, base);
 }
 
-static const char *signal_word(int sig)
-{
-	switch (sig) {
-	case SIGSEGV:
-		return "SIGSEGV";
-	case SIGBUS:
-		return "SIGBUS";
-	case SIGILL:
-		return "SIGILL";
-	case SIGFPE:
-		return "SIGFPE";
-	case SIGABRT:
-		return "SIGABRT";
-	case SIGSYS:
-		return "SIGSYS";
-	default:
-		return "signal";
-	}
-}
-
 static void put_registers(struct words *w, const ucontext_t *context)
 {
 #if defined(__x86_64__)
@@ -132,7 +112,8 @@ static void write_signal(char *text, size_t size, int sig, const siginfo_t *info
 {
 	struct words w = { .text = text, .size = size };
 
-	put_text(&w, signal_word(sig));
+	put_text(&w, "SIG");
+	put_text(&w, sigabbrev_np(sig));
 	if (sig == SIGSYS && info->si_code == SYS_SECCOMP) {
 		put_refused_call(&w, info->si_syscall);
 	} else if (info->si_code > 0) { /* raised by the kernel */

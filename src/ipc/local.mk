@@ -17,5 +17,4 @@ src_ipc_libipc_a_SOURCES = \
 	src/ipc/region.c \
 	src/ipc/search_link.c \
 	src/ipc/startup.c \
-	src/ipc/version.c \
-	src/ipc/role.c
+	src/ipc/version.c
