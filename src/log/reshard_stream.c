@@ -48,14 +48,11 @@ static void put_if_kept(void *item, void *out)
 /* In the order of scripts_copy(), which drops none. */
 static void put_scripts(const struct scripts *s, struct buf *out)
 {
-	uint64_t cursor = 0;
 	for (const struct script_text *t = s->lists[true].oldest; t != NULL; t = t->next)
 		put_script(t, out);
 	for (const struct script_text *t = s->lists[false].oldest; t != NULL; t = t->next)
 		put_script(t, out);
-	do
-		cursor = dict_scan(&s->texts, cursor, put_if_kept, out);
-	while (cursor != 0);
+	dict_each(&s->texts, put_if_kept, out);
 }
 
 void reshard_stream_put_tail(const struct shard *sh, struct buf *out)

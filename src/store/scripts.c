@@ -2,6 +2,7 @@
 #include "bulkhead/store/scripts.h"
 
 #include <string.h>
+#include <strings.h>
 
 #include "bulkhead/base/panic.h"
 #include "bulkhead/base/pools.h"
@@ -220,7 +221,6 @@ static void copy_kept(void *item, void *arg)
 
 void scripts_copy(struct shard *sh, const struct scripts *from)
 {
-	uint64_t cursor = 0;
 	scripts_flush(sh);
 	touched(sh)->flushes = from->flushes;
 	for (const struct script_text *t = from->lists[true].oldest; t; t = t->next) {
@@ -229,9 +229,7 @@ void scripts_copy(struct shard *sh, const struct scripts *from)
 	}
 	for (const struct script_text *t = from->lists[false].oldest; t; t = t->next)
 		(void)scripts_put(sh, t->sha, t->bytes, t->len, false);
-	do
-		cursor = dict_scan(&from->texts, cursor, copy_kept, sh);
-	while (cursor != 0);
+	dict_each(&from->texts, copy_kept, sh);
 }
 
 bool scripts_borrow(const struct shard *sh, unsigned shards, const uint8_t sha[HASH_SHA1_SIZE],
@@ -309,25 +307,13 @@ const struct library *libraries_find(const struct shard *sh, const void *name, s
 			 hash_bytes(name, len), name, len);
 }
 
-static bool is_same_word(const uint8_t *a, const uint8_t *b, size_t len)
-{
-	for (size_t i = 0; i < len; i++) {
-		uint8_t x = a[i], y = b[i];
-		x = (uint8_t)(x >= 'A' && x <= 'Z' ? x + 32 : x);
-		y = (uint8_t)(y >= 'A' && y <= 'Z' ? y + 32 : y);
-		if (x != y)
-			return false;
-	}
-	return true;
-}
-
 static bool has_function(const struct library *lib, const void *name, size_t len,
 			 struct library_function *ret)
 {
 	struct library_function f;
 	const uint8_t *own, *text;
 	for (uint64_t at = 0; library_next(lib, &at, &f, &own, &text);) {
-		if (f.name_len == len && is_same_word(own, name, len)) {
+		if (f.name_len == len && strncasecmp((const char *)own, name, len) == 0) {
 			*ret = f;
 			return true;
 		}

@@ -84,6 +84,8 @@ uint64_t dict_bytes(const struct dict *d);
  * Pure. */
 uint64_t dict_scan(const struct dict *d, uint64_t cursor, void (*visit)(void *item, void *arg),
 		   void *arg);
+/* A whole scan of a table that does not change meanwhile: visits each item once. */
+void dict_each(const struct dict *d, void (*visit)(void *item, void *arg), void *arg);
 /* Where in that order an item of this hash lies: a scan that has come to a cursor has visited what
  * lies before it, and nothing else but items that came to lie in a bucket with such. */
 uint64_t dict_position(uint64_t hash);

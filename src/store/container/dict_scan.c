@@ -55,6 +55,14 @@ uint64_t dict_scan(const struct dict *d, uint64_t cursor, void (*visit)(void *it
 	return cursor == CURSOR_END ? 0 : cursor;
 }
 
+void dict_each(const struct dict *d, void (*visit)(void *item, void *arg), void *arg)
+{
+	uint64_t cursor = 0;
+	do
+		cursor = dict_scan(d, cursor, visit, arg);
+	while (cursor != 0);
+}
+
 static unsigned chain_length(const struct dict_bucket *b)
 {
 	unsigned n = 0;

@@ -172,14 +172,6 @@ static void match(void *item, void *arg)
 		m->sum += c->clients;
 }
 
-static void each_of(const struct dict *d, void (*visit)(void *item, void *arg), void *arg)
-{
-	uint64_t cursor = 0;
-	do
-		cursor = dict_scan(d, cursor, visit, arg);
-	while (cursor != 0);
-}
-
 uint64_t channels_count_matching(const struct shard *sh, enum channel_kind kind, const void *name,
 				 uint32_t len, uint64_t *ret_links)
 {
@@ -190,7 +182,7 @@ uint64_t channels_count_matching(const struct shard *sh, enum channel_kind kind,
 	for (; links != 0; links &= links - 1) {
 		unsigned link = (unsigned)__builtin_ctzll(links);
 		uint64_t before = m.sum;
-		each_of(&ch->of[kind][link], match, &m);
+		dict_each(&ch->of[kind][link], match, &m);
 		if (m.sum != before)
 			*ret_links |= 1ull << link;
 	}
@@ -225,7 +217,7 @@ void channels_each(const struct shard *sh, enum channel_kind kind,
 	uint64_t links = e.ch->links[kind] & sh->links_alive;
 	for (; links != 0; links &= links - 1) {
 		unsigned link = (unsigned)__builtin_ctzll(links);
-		each_of(&e.ch->of[kind][link], visit_first, &e);
+		dict_each(&e.ch->of[kind][link], visit_first, &e);
 		e.earlier |= 1ull << link;
 	}
 }

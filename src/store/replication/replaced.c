@@ -39,10 +39,8 @@ static void visit_tables(struct walk *w, const struct flushed_partition *tables)
 {
 	for (w->key.db = 0; w->key.db < BH_MEMBER_DBS; w->key.db++) {
 		const struct keyspace *ks = tables->db[w->key.db];
-		uint64_t cursor = 0;
-		do
-			cursor = ks != NULL ? dict_scan(&ks->keys, cursor, visit_entry, w) : 0;
-		while (cursor != 0);
+		if (ks != NULL)
+			dict_each(&ks->keys, visit_entry, w);
 	}
 }
 
