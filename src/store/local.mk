@@ -34,7 +34,6 @@ src_store_libstore_a_SOURCES = \
 	src/store/keyspace/keyspace_verify.c \
 	src/store/keyspace/mutate.c \
 	src/store/keyspace/mutate_db.c \
-	src/store/keyspace/mutate_ttl.c \
 	src/store/keyspace/prefetch.c \
 	src/store/keyspace/reader.c \
 	src/store/keyspace/reader_collection.c \

@@ -274,16 +274,22 @@ static void leaf_link(struct shard *sh, struct otree_leaf *prev, struct otree_le
 	}
 }
 
+/* Makes two leaves neighbours. Either may be NULL. */
+static void join_leaves(struct shard *sh, struct otree_leaf *left, struct otree_leaf *right)
+{
+	if (left != NULL) {
+		tx_touch(sh, &left->next, sizeof(left->next));
+		left->next = right;
+	}
+	if (right != NULL) {
+		tx_touch(sh, &right->prev, sizeof(right->prev));
+		right->prev = left;
+	}
+}
+
 static void leaf_unlink(struct shard *sh, const struct otree_leaf *leaf)
 {
-	if (leaf->prev != NULL) {
-		tx_touch(sh, &leaf->prev->next, sizeof(leaf->prev->next));
-		leaf->prev->next = leaf->next;
-	}
-	if (leaf->next != NULL) {
-		tx_touch(sh, &leaf->next->prev, sizeof(leaf->next->prev));
-		leaf->next->prev = leaf->prev;
-	}
+	join_leaves(sh, leaf->prev, leaf->next);
 }
 
 static void link_set(struct shard *sh, struct otree_link *link, void *child, uint64_t count)
@@ -717,19 +723,6 @@ static struct otree_leaf *copy_items(struct shard *sh, const struct otree_type *
 	*leaf = (struct otree_leaf){ .count = n };
 	memcpy(leaf->items, otree_item(type, from), (size_t)n * type->item_bytes);
 	return leaf;
-}
-
-/* Makes two leaves neighbours. Either may be NULL. */
-static void join_leaves(struct shard *sh, struct otree_leaf *left, struct otree_leaf *right)
-{
-	if (left != NULL) {
-		tx_touch(sh, &left->next, sizeof(left->next));
-		left->next = right;
-	}
-	if (right != NULL) {
-		tx_touch(sh, &right->prev, sizeof(right->prev));
-		right->prev = left;
-	}
 }
 
 /* The range is some items of one leaf (the head), whole leaves, and some of another (the tail).

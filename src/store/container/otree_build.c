@@ -3,6 +3,7 @@
 #include "container/otree-local.h"
 
 #include <string.h>
+#include <sys/param.h>
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
@@ -14,11 +15,6 @@ struct orphan {
 	struct otree_link link;
 	const void *key; /* of the smallest item below it */
 };
-
-static uint64_t nodes_for(uint64_t n, uint64_t cap)
-{
-	return n / cap + (n % cap != 0);
-}
 
 /* Returns the first. */
 static struct otree_leaf *build_leaves(struct shard *sh, const struct otree_type *type,
@@ -76,7 +72,7 @@ void otree_build_above(struct shard *sh, struct otree *t, const struct otree_typ
 		orphans[i] = (struct orphan){ { leaf, leaf->count }, leaf->items };
 	while (level > 1) {
 		build_level(sh, type, orphans, level);
-		level = nodes_for(level, otree_inner_cap(type));
+		level = howmany(level, otree_inner_cap(type));
 		nodes += level;
 		depth++;
 	}
@@ -98,7 +94,7 @@ void otree_build(struct shard *sh, struct otree *t, const struct otree_type *typ
 	const uint32_t leaf_cap = otree_leaf_cap(type);
 	if (n == 0)
 		return;
-	otree_build_above(sh, t, type, build_leaves(sh, type, items, n), nodes_for(n, leaf_cap));
+	otree_build_above(sh, t, type, build_leaves(sh, type, items, n), howmany(n, leaf_cap));
 	if (n < leaf_cap)
 		t->leaf_cap = (uint16_t)n;
 }

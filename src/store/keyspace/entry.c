@@ -106,13 +106,9 @@ const uint8_t *entry_string(const struct entry *e, char digits[24], uint64_t *re
 	}
 	if (entry_is_compressed(e))
 		return expand_string(e, ret_len);
-	const struct string_block *block = entry_value(e);
-	if (block != NULL) {
-		*ret_len = block->len;
-		return block->bytes;
-	}
-	*ret_len = e->value_len;
-	return entry_embedded(e);
+	const struct stored_value stored = entry_stored_string(e);
+	*ret_len = stored.len;
+	return stored.bytes;
 }
 
 uint32_t string_block_capacity(const struct shard *sh, const struct string_block *block)

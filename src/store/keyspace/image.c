@@ -30,13 +30,10 @@ static bool find_bytes(const struct entry *e, struct image *ret)
 		ret->type_enc = TYPE_STRING << 4 | ENCODING_RAW;
 		ret->bytes = NULL;
 		ret->len = compressed_length(ret->compressed);
-	} else if (value == NULL) {
-		ret->bytes = entry_embedded(e);
-		ret->len = e->value_len;
-	} else if (entry_type(e) == TYPE_STRING) {
-		const struct string_block *block = value;
-		ret->bytes = block->bytes;
-		ret->len = block->len;
+	} else if (value == NULL || entry_type(e) == TYPE_STRING) {
+		const struct stored_value stored = entry_stored_string(e);
+		ret->bytes = stored.bytes;
+		ret->len = stored.len;
 	} else if (value_ops_of(e->type_enc)->blocks == NULL) {
 		ret->bytes = value_ops_of(e->type_enc)->to_image(value, &ret->len);
 	} else {

@@ -48,10 +48,8 @@ struct keyspace *keyspace_make(struct shard *sh, unsigned db, unsigned partition
 struct entry *keyspace_find_by_hash(const struct keyspace *ks, uint64_t hash);
 
 /* One of the database's keyspaces with keys (or with keys that expire: no other table), each as
- * likely as it has many; NULL if there is none. `rnd` is a random number. */
-struct keyspace *keyspace_pick(const struct shard *sh, unsigned db, enum keyspace_table table,
-			       uint64_t rnd, unsigned *ret_partition);
-/* The same, and the number of keys in the table, without the partitions that are fenced. */
+ * likely as it has many; NULL if there is none. `rnd` is a random number. Fenced partitions are
+ * left out, also from the count. */
 struct keyspace *keyspace_pick_unfenced(const struct shard *sh, unsigned db,
 					enum keyspace_table table, uint64_t rnd,
 					unsigned *ret_partition);

@@ -201,23 +201,34 @@ uint64_t keyspace_count_unfenced(const struct shard *sh, unsigned db, enum keysp
 	return total;
 }
 
-struct keyspace *keyspace_pick_unfenced(const struct shard *sh, unsigned db,
-					enum keyspace_table table, uint64_t rnd,
-					unsigned *ret_partition)
+/* `total` is the number of keys in the tables that are not skipped. */
+static struct keyspace *pick(const struct shard *sh, unsigned db, enum keyspace_table table,
+			     bool skips_fenced, uint64_t total, uint64_t rnd,
+			     unsigned *ret_partition)
 {
-	if (!sh->fence.is_in_use)
-		return keyspace_pick(sh, db, table, rnd, ret_partition);
-	uint64_t total = keyspace_count_unfenced(sh, db, table);
+	struct keyspace *const *row = keyspace_row(sh, db);
 	uint64_t n = (uint64_t)((unsigned __int128)rnd * total >> 64);
+
 	for (unsigned p = 0; total != 0 && p < BH_PARTITIONS; p++) {
-		uint64_t here = count_unfenced(sh, db, table, p);
+		if (row[p] == NULL || (skips_fenced && shard_is_fenced(sh, p)))
+			continue;
+		const uint64_t here = keyspace_dict(row[p], table)->count;
 		if (n < here) {
 			*ret_partition = p;
-			return keyspace_row(sh, db)[p];
+			return row[p];
 		}
 		n -= here;
 	}
 	return NULL;
+}
+
+struct keyspace *keyspace_pick_unfenced(const struct shard *sh, unsigned db,
+					enum keyspace_table table, uint64_t rnd,
+					unsigned *ret_partition)
+{
+	const uint64_t total = keyspace_count_unfenced(sh, db, table);
+
+	return pick(sh, db, table, sh->fence.is_in_use, total, rnd, ret_partition);
 }
 
 uint64_t keyspace_sweep(const struct shard *sh, unsigned db, enum keyspace_table table,
@@ -232,27 +243,11 @@ uint64_t keyspace_sweep(const struct shard *sh, unsigned db, enum keyspace_table
 	return cursor >> DICT_CURSOR_BITS == BH_PARTITIONS ? 0 : cursor;
 }
 
-struct keyspace *keyspace_pick(const struct shard *sh, unsigned db, enum keyspace_table table,
-			       uint64_t rnd, unsigned *ret_partition)
-{
-	struct keyspace *const *row = keyspace_row(sh, db);
-	uint64_t total = table == KEYSPACE_EXPIRES ? sh->page->expires[db] : sh->page->keys[db];
-	uint64_t n = (uint64_t)((unsigned __int128)rnd * total >> 64);
-	for (unsigned p = 0; total != 0 && p < BH_PARTITIONS; p++) {
-		uint64_t here = row[p] != NULL ? keyspace_dict(row[p], table)->count : 0;
-		if (n < here) {
-			*ret_partition = p;
-			return row[p];
-		}
-		n -= here;
-	}
-	return NULL;
-}
-
 struct entry *keyspace_random(struct shard *sh, unsigned db)
 {
 	unsigned partition;
-	struct keyspace *ks = keyspace_pick(sh, db, KEYSPACE_KEYS, shard_random(sh), &partition);
+	struct keyspace *ks = pick(sh, db, KEYSPACE_KEYS, false, sh->page->keys[db],
+				   shard_random(sh), &partition);
 	return ks != NULL ? dict_random(&ks->keys, shard_random(sh)) : NULL;
 }
 

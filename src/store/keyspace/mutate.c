@@ -210,6 +210,20 @@ void mut_key_remove(struct shard *sh, unsigned db, const struct key *k, struct e
 	}
 }
 
+struct entry *mut_ttl_set(struct shard *sh, unsigned db, const struct key *k, struct entry *e,
+			  uint64_t expire_ms)
+{
+	struct entry_plan plan = entry_plan_of(e);
+	replicated_before(sh, e, NULL, 0);
+	plan.expire_ms = expire_ms;
+	e = mut_place(sh, db, k, e, &plan);
+	if (sh->sink != NULL) {
+		struct effect effect = mut_effect(EFFECT_TTL_SET, db, k, e);
+		mut_emit(sh, &effect);
+	}
+	return e;
+}
+
 /* The encoding follows by the effect of what gives it: an empty patch makes a short string "raw",
  * adding the decimal 0 makes the text of an integer "embstr". */
 static void emit_string(struct shard *sh, unsigned db, const struct key *k, const struct entry *e)

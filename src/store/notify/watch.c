@@ -59,10 +59,9 @@ static void mark(struct watch_table *t, struct watcher *w)
 	t->marked = w;
 }
 
-static bool is_of_key(const struct watch *w, const struct effect *e)
+static bool is_about(const struct watch *w, unsigned db, const struct key *k)
 {
-	return w->db == e->db && w->key.len == e->key_len &&
-	       memcmp(w->bytes, e->key, e->key_len) == 0;
+	return w->db == db && w->key.len == k->len && memcmp(w->bytes, k->ptr, k->len) == 0;
 }
 
 static struct watch **bucket_of_key(const struct watch_table *t, const struct key *k)
@@ -83,7 +82,7 @@ static void key_changed(struct watch_table *t, const struct effect *e)
 	for (struct watch *w = *bucket_of_key(t, &k); w; w = w->next_of_key) {
 		bool is_known = w->was_expired && e->kind == EFFECT_KEY_REMOVE &&
 				e->reason == REMOVE_EXPIRED;
-		if (is_of_key(w, e) && !is_known && !is_ignored(w, e))
+		if (is_about(w, e->db, &k) && !is_known && !is_ignored(w, e))
 			mark(t, w->watcher);
 	}
 }
@@ -191,11 +190,6 @@ static struct watch_table *table_of(struct shard *sh)
 	sh->watches = t;
 	effect_tap_attach(&sh->sink, &t->tap);
 	return t;
-}
-
-static bool is_about(const struct watch *w, unsigned db, const struct key *k)
-{
-	return w->db == db && w->key.len == k->len && memcmp(w->bytes, k->ptr, k->len) == 0;
 }
 
 void watch_touch(struct shard *sh, unsigned db, const struct key *k)
