@@ -22,6 +22,15 @@ enum { HOLES_STAY = 0 };
 enum { HOLES_STAY = 1 };
 #endif
 
+/* Returns the free memory that has not been given back to the kernel. */
+static uint64_t arena_reserve_bytes(const struct shard *sh)
+{
+	const uint64_t taken =
+		arena_used_bytes(sh) + arena_fragmented_bytes(sh) + arena_slack_bytes(sh);
+
+	return arena_held_bytes(sh) - MIN(taken, arena_held_bytes(sh));
+}
+
 static void *alloc_one(size_t bytes)
 {
 	tx_begin(&s.sh);

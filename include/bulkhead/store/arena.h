@@ -104,11 +104,8 @@ bool arena_trim(struct shard *sh);
 uint64_t arena_used_bytes(const struct shard *sh); /* in blocks, as arena_rounded() counts them */
 uint64_t arena_overhead_bytes(
 	const struct shard *sh); /* allocator's own tables and unused parts of chunks */
-/* Free memory not yet given back to the kernel. Reads a byte per chunk, as the next one does:
- * some 20 us for a dataset of 10 GiB. */
-uint64_t arena_reserve_bytes(const struct shard *sh);
 /* Memory that blocks have or could have without taking more from the machine: the used ones, unused
- * parts of their chunks, free pages. As slow. */
+ * parts of their chunks, free pages. Reads a byte per chunk: some 20 us for a dataset of 10 GiB. */
 uint64_t arena_held_bytes(const struct shard *sh);
 /* What the segment takes of the machine's memory, tables included; never too little, but pages of
  * a big block that were never written count as well. */

@@ -297,13 +297,6 @@ static uint64_t resident_pages(struct arena_heap *h)
 	return pages;
 }
 
-uint64_t arena_reserve_bytes(const struct shard *sh)
-{
-	struct arena_heap *h = heap_of(sh);
-	uint64_t resident = resident_pages(h), taken = taken_pages(h);
-	return resident > taken ? (resident - taken) * ARENA_PAGE_BYTES : 0;
-}
-
 uint64_t arena_held_bytes(const struct shard *sh)
 {
 	return resident_pages(heap_of(sh)) * ARENA_PAGE_BYTES;
