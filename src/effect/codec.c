@@ -281,12 +281,10 @@ static bool get_signed(struct cursor *c, int64_t *ret)
 
 static bool get_word(struct cursor *c, uint64_t *ret)
 {
-	uint64_t v = 0;
 	if (c->end - c->p < WORD_BYTES)
 		return false;
-	for (unsigned i = 0; i < WORD_BYTES; i++)
-		v |= (uint64_t)*c->p++ << 8 * i;
-	*ret = v;
+	*ret = get_le(c->p, WORD_BYTES);
+	c->p += WORD_BYTES;
 	return true;
 }
 

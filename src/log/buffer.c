@@ -291,9 +291,7 @@ uint64_t wal_piece(const struct shardpage *page, const uint8_t *spill, uint64_t 
 		*ret = frame + (from - begin);
 		return (to < end ? to : end) - from;
 	}
-	uint64_t len = bytes_before_wrap(from);
-	if (len > to - from)
-		len = to - from;
+	uint64_t len = MIN(bytes_before_wrap(from), to - from);
 	if (from < begin && len > begin - from)
 		len = begin - from;
 	*ret = in_ring(page, from);

@@ -99,9 +99,7 @@ void checkpoint_note(struct checkpoint *c, enum note_kind kind, const void *a, s
 
 static void tell(struct effect_sink *sink, const struct effect *e)
 {
-	checkpoint_tell((struct checkpoint *)(void *)((char *)sink -
-						      offsetof(struct checkpoint, teller)),
-			e);
+	checkpoint_tell(list_container(sink, struct checkpoint, teller), e);
 }
 
 bool checkpoint_has_enough(const struct checkpoint *c)

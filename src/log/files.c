@@ -6,6 +6,7 @@
  * if any of these is beyond the place, it was safe.
  */
 #include <string.h>
+#include <sys/param.h>
 
 #include "bulkhead/base/fault.h"
 #include "bulkhead/base/mem.h"
@@ -84,12 +85,6 @@ void wal_index_fini(struct wal_index *index)
 }
 
 /* ---- reading ---- */
-
-static void note(struct wal_end *end, uint64_t stable)
-{
-	if (stable > end->stable)
-		end->stable = stable;
-}
 
 /* Does a frame behind the reader's place say that the log was final beyond that? It may begin
  * anywhere, in what may be a client's data. Almost nothing there looks like a position of the last
@@ -199,10 +194,10 @@ static void read_segment(const struct wal_files *files, const struct wal_segment
 		return;
 	}
 	/* What a mark promised beyond the next file's begin has been given up. */
-	note(end, s->stable < to ? s->stable : to);
+	end->stable = MAX(end->stable, MIN(s->stable, to));
 	wal_reader_init(&r, files->io, &f, from, to);
-	while (is_taken && (result = wal_read_next(&r, &v)) == WAL_FRAME) {
-		note(end, v.stable);
+	while ((result = wal_read_next(&r, &v)) == WAL_FRAME) {
+		end->stable = MAX(end->stable, v.stable);
 		is_taken = fn(arg, &v);
 		if (!is_taken)
 			break;
@@ -210,7 +205,7 @@ static void read_segment(const struct wal_files *files, const struct wal_segment
 		end->key = v.key;
 	}
 	end->offset = (uint64_t)wal_offset(&f, is_taken ? r.lsn : v.lsn);
-	judge(end, &r, is_taken ? result : WAL_FRAME, is_taken, is_last);
+	judge(end, &r, result, is_taken, is_last);
 	wal_reader_fini(&r);
 	files->io->close(f.fd);
 }

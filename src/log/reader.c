@@ -13,7 +13,6 @@ void wal_reader_init(struct wal_reader *r, const struct wal_io *io, const struct
 		     uint64_t lsn, uint64_t limit)
 {
 	*r = (struct wal_reader){ .io = io, .file = *file, .lsn = lsn, .limit = limit };
-	buf_init(&r->data);
 }
 
 void wal_reader_fini(struct wal_reader *r)

@@ -212,10 +212,7 @@ static void note_part(struct wal_found *found, const struct wal_view *frame, uin
 		last->end = last->key == key ? end : frame->lsn;
 	if (last && last->key == key)
 		return;
-	if (found->count == found->cap) {
-		found->cap = found->cap * 2 + 64;
-		found->part = mem_realloc(found->part, found->cap * sizeof(*found->part));
-	}
+	MEM_MAKE_ROOM(found->part, found->count, found->cap, 64);
 	found->part[found->count++] =
 		(struct log_part){ .begin = frame->lsn, .end = end, .key = key, .shards = shards };
 }

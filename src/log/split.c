@@ -196,14 +196,15 @@ static size_t take_note(struct split *s, struct split_source *from, const uint8_
 
 /* ---- effects ---- */
 
-static void pass_to_all(struct split *s, const struct split_source *from, bool is_of_databases,
-			const uint8_t *p, size_t len)
+/* For a FLUSH or SWAPDB. */
+static void pass_to_all(struct split *s, const struct split_source *from, const uint8_t *p,
+			size_t len)
 {
 	const struct note_range range = { partition_first(from->index, s->sources),
 					  partition_first(from->index + 1, s->sources) - 1 };
 	for (unsigned i = from->targets.first; i <= from->targets.last; i++) {
 		struct split_target *t = &s->target[i];
-		if (is_of_databases && t->sources.first != t->sources.last) {
+		if (t->sources.first != t->sources.last) {
 			put_note(t, NOTE_RANGE, sizeof(range) + len);
 			buf_append(&t->records, &range, sizeof(range));
 		}
@@ -263,7 +264,7 @@ static size_t take_effect(struct split *s, struct split_source *from, const uint
 		from->member.node_id = (uint32_t)e.count;
 		pass_membership(s, from, e);
 	} else {
-		pass_to_all(s, from, true, p, len);
+		pass_to_all(s, from, p, len);
 	}
 	return len;
 }

@@ -81,12 +81,6 @@ void wal_begin(struct wal_writer *w, const struct wal_file *file, const struct w
 	wal_hand_over(log, end->lsn, end->key);
 }
 
-void wal_resume(struct wal_writer *w, const struct wal_file *file)
-{
-	set_file(w, file);
-	w->is_spoiled = atomic_load_explicit(&w->page->log.is_doubtful, memory_order_relaxed) != 0;
-}
-
 int wal_resume_newest(struct wal_writer *w, const struct wal_files *files)
 {
 	for (uint64_t number = files->last; number >= files->first && number > 0; number--) {
@@ -98,7 +92,9 @@ int wal_resume_newest(struct wal_writer *w, const struct wal_files *files)
 			return f.fd;
 		int err = wal_read_head(w->io, &f, w->shard, &state, &shards, &stable);
 		if (err == 0 && state == WAL_HEAD_GOOD) {
-			wal_resume(w, &f);
+			set_file(w, &f);
+			w->is_spoiled = atomic_load_explicit(&w->page->log.is_doubtful,
+							     memory_order_relaxed) != 0;
 			return 0;
 		}
 		w->io->close(f.fd);

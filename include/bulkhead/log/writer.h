@@ -38,10 +38,9 @@ struct wal_files;
  * not before the file's begin, may not be on the disk, whatever a sync would say now: the next file
  * begins with a copy of it. Before anything is written, and outside of transactions. */
 void wal_begin(struct wal_writer *w, const struct wal_file *file, const struct wal_end *end);
-/* A predecessor was killed while it wrote this file, and the log's words are as it left them. */
-void wal_resume(struct wal_writer *w, const struct wal_file *file);
-/* The same with the newest of these that was begun; they are opened for writing. 0; -ENODATA: there
- * is none; or another negative errno. */
+/* A predecessor was killed, and the log's words are as it left them. Goes on in the newest of these
+ * files that was begun; they are opened for writing. 0; -ENODATA: there is none; or another
+ * negative errno. */
 int wal_resume_newest(struct wal_writer *w, const struct wal_files *files);
 
 /* Writes what lies before `to`, which was committed. 0, or a negative errno. */
