@@ -34,7 +34,7 @@ struct effect effect_source_removal(const struct effect *move)
 	return (struct effect){ .kind = EFFECT_KEY_REMOVE,
 				.scope = effect_scope(EFFECT_KEY_REMOVE),
 				.partition = move->partition,
-				.db = (uint8_t)move->offset,
+				.db = (uint16_t)move->offset,
 				.reason = REMOVE_DELETED,
 				.stamp = move->stamp,
 				.key = move->member,

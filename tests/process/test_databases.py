@@ -1,5 +1,6 @@
 """More than 16 databases."""
 import subprocess
+import time
 
 import pytest
 import redis
@@ -43,6 +44,38 @@ def test_commands_reach_every_database(make_cluster):
     assert node.client(db=4095).set("soon", 1, px=1) and events.get_message(timeout=60)["data"] == "soon"
     assert set(first.info("keyspace")) == {f"db{db}" for db in {*NUMBERS, 2000, 3000} - {255, 256}}
     assert first.flushall() and not first.info("keyspace")
+
+
+def test_watch_sees_a_move_out_of_a_high_database(make_cluster):
+    node = make_cluster(databases=4096)
+    client = node.client(db=300)
+    client.set("a", 1)
+    with node.client(db=300).pipeline() as watcher, node.client(db=300 % 256).pipeline() as bystander:
+        watcher.watch("a")
+        bystander.watch("a")
+        assert client.move("a", 1)
+        bystander.multi()
+        assert bystander.get("a").execute() == [None]
+        watcher.multi()
+        with pytest.raises(redis.WatchError):
+            watcher.get("a").execute()
+
+
+def test_a_checkpoint_follows_a_move_out_of_a_high_database(make_cluster):
+    node = make_cluster(1, databases=4096, appendonly="yes", enable_debug_command="yes", checkpoint_rate="1mb")
+    client, high = node.client(), node.client(db=300)
+    keys = [f"key{i}" for i in range(2000)]
+    high.mset(dict.fromkeys(keys, "x" * 1000))
+    client.bgrewriteaof()
+    for key in keys[:500]:
+        assert high.move(key, 1)
+        time.sleep(0.003)  # so that the checkpoint has written some of them
+    client.config_set("checkpoint-rate", 0)
+    await_event("the checkpoint is written", lambda: not client.info("persistence")["aof_rewrite_in_progress"])
+    digest = client.execute_command("DEBUG", "DIGEST")
+    assert node.stop() == 0
+    node.start_again()
+    assert node.client().execute_command("DEBUG", "DIGEST") == digest
 
 
 @pytest.mark.parametrize("databases", [4, 100])
