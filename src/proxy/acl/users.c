@@ -226,7 +226,7 @@ static bool apply_rules(const struct user *old, uint32_t n, const struct arg *ru
 	else
 		buf_printf(out, "ERR Error in ACL SETUSER modifier '%.*s': %s", len, blamed.data,
 			   why);
-	buf_free(&blamed);
+	buf_wipe(&blamed);
 	acl_user_free(&next);
 	return !why;
 }

@@ -355,7 +355,7 @@ void proxy_acl_setuser(struct client *c, uint32_t argc, const struct arg *argv)
 					      opens_channels, &text);
 	if (!is_valid)
 		client_errorf(c, "%.*s", (int)text.len, text.data);
-	buf_free(&text);
+	buf_wipe(&text);
 	if (!is_valid)
 		return;
 

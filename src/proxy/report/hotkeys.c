@@ -11,14 +11,13 @@
 
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/mem.h"
-#include "bulkhead/base/scratch.h"
 #include "bulkhead/ipc/hotkeys.h"
 #include "control/outbox.h"
 #include "proxy.h"
 #include "routing/route.h"
 #include "stats/cross_shard.h"
 
-enum { TRACKED_MAX = 2048, INDEX_SIZE = 2 * TRACKED_MAX };
+enum { TRACKED_MAX = 2048, INDEX_SIZE = 2 * TRACKED_MAX, INLINE_KEYS = 16 };
 
 _Static_assert(sizeof(struct hotkeys_report) <= CONTROL_PAYLOAD_MAX, "fits one message");
 _Static_assert(sizeof(struct key_samples) <= CONTROL_PAYLOAD_MAX, "fits one message");
@@ -89,13 +88,19 @@ static void count_access(struct hotkeys *h, unsigned db, const struct arg *name,
 
 void hotkeys_count(unsigned db, const struct command *cmd, uint32_t argc, const struct arg *argv)
 {
-	static struct scratch room;
-	struct key_ref *keys = scratch_take(&room, argc * sizeof(*keys));
-	const int n = command_keys(cmd, argc, argv, keys, argc);
-	for (int i = 0; i < n && (uint32_t)i < argc; i++) {
+	struct key_ref few[INLINE_KEYS], *keys = few;
+	int n = command_keys(cmd, argc, argv, few, INLINE_KEYS);
+
+	if (n > INLINE_KEYS) {
+		keys = mem_calloc((size_t)n, sizeof(*keys));
+		n = command_keys(cmd, argc, argv, keys, (uint32_t)n);
+	}
+	for (int i = 0; i < n; i++) {
 		if (!(keys[i].flags & KEY_NOT_KEY))
 			count_access(hotkeys, db, &argv[keys[i].index], keys[i].flags & KEY_RO);
 	}
+	if (keys != few)
+		mem_free(keys);
 }
 
 static void stop(void)
