@@ -106,7 +106,7 @@ static void flush_samples(struct shard_link *l)
 		.command = COMMAND_get,
 		.shards = 1ull << l->index,
 		.argc = n,
-		.db = (uint8_t)l->sample_db,
+		.db = (uint16_t)l->sample_db,
 		.resp = 2,
 		.order = shards_horizon(l->index),
 		.body_bytes = (uint32_t)request_body_bytes(keys, n),

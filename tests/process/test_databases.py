@@ -61,6 +61,17 @@ def test_watch_sees_a_move_out_of_a_high_database(make_cluster):
             watcher.get("a").execute()
 
 
+def test_direct_reads_count_as_use_in_a_high_database(make_cluster):
+    node = make_cluster(databases=4096, maxmemory_policy="allkeys-lfu", lfu_log_factor=0)
+    client, bystander = node.client(db=300), node.client(db=300 % 256)
+    client.set("a", 1)
+    bystander.set("a", 1)
+    for _ in range(100):
+        client.get("a")
+    await_event("the reads have counted", lambda: client.object("freq", "a") > 50)
+    assert bystander.object("freq", "a") < 10
+
+
 def test_a_checkpoint_follows_a_move_out_of_a_high_database(make_cluster):
     node = make_cluster(1, databases=4096, appendonly="yes", enable_debug_command="yes", checkpoint_rate="1mb")
     client, high = node.client(), node.client(db=300)
