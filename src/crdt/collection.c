@@ -1,8 +1,8 @@
-/* Hashes, sets and sorted sets; the formats are in collection.h.
+/* Hashes, sets and sorted sets; the formats are in collection.c.
  *
  * Invariant: an element is in the data exactly while its cell exists.
  */
-#include "collection.h"
+#include "crdt-local.h"
 
 #include <math.h>
 
@@ -13,17 +13,7 @@
 #include "bulkhead/store/scripts.h"
 #include "bulkhead/store/unchanged.h"
 #include "cell/cell.h"
-#include "cell/cell_digest.h"
-#include "cell/change.h"
-#include "cell/conflicts.h"
-#include "cell/counter.h"
-#include "object/digest.h"
-#include "object/key.h"
-#include "object/nameset.h"
-#include "object/object.h"
-#include "object/op.h"
-#include "object/scratch.h"
-#include "replica-local.h"
+#include "cell/cell-local.h"
 #include "types/hash/store/mutate_hash.h"
 
 /* One element with its cell. All bytes are private copies or the caller's. */

@@ -5,20 +5,15 @@
  * Invariant: converting a value twice does no harm, so a conversion that was interrupted starts
  * over. Peers never get its deltas, only the result, by state sync.
  */
-#include "convert.h"
+#include "crdt-local.h"
 
 #include "bulkhead/crdt/backlog.h"
 #include "bulkhead/store/dots.h"
 #include "bulkhead/store/scripts.h"
-#include "merge/transact.h"
-#include "object/key.h"
-#include "object/op.h"
-#include "object/scratch.h"
+#include "merge/merge.h"
 #include "object/size.h"
 #include "object/stamps.h"
 #include "object/walk.h"
-#include "registry.h"
-#include "replica-local.h"
 
 /* Writes the key's TTL, as a client would. */
 static void finish_value(const struct object *o)

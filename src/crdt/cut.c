@@ -1,17 +1,12 @@
 /* Invariant: every shard logs every decided round exactly once, so all give it the same key. */
-#include "cut.h"
+#include "crdt-local.h"
 
 #include "bulkhead/base/fault.h"
 #include "bulkhead/crdt/round.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/gate.h"
-#include "copy/receiver.h"
-#include "library_set.h"
-#include "merge/ahead.h"
-#include "merge/drop.h"
-#include "merge/record.h"
-#include "merge/transact.h"
-#include "replica-local.h"
+#include "copy/copy.h"
+#include "merge/merge.h"
 
 static const struct cluster_member *member_of(const struct replica *r)
 {

@@ -1,24 +1,18 @@
 /* Merges a diff from gossip's spool, in many transactions (enum spool_step). The first pass only
  * removes, so the partition never holds the old and the new contents of a queue together.
  *
- * Invariant: from BEGIN to FINISH the partition has a durable mark (diff/unfinished.h). Its vector
+ * Invariant: from BEGIN to FINISH the partition has a durable mark (diff/unfinished.c). Its vector
  * does not describe its data then, so it takes no write and no delta, and is no source for a peer.
  * Any process may die at any step: gossip then repeats all steps from BEGIN on.
  */
-#include "in_place.h"
+#include "crdt-local.h"
 
 #include "bulkhead/crdt/backlog.h"
 #include "bulkhead/store/gate.h"
-#include "copy/receiver.h"
-#include "copy/source.h"
-#include "diff/apply.h"
-#include "diff/compare.h"
-#include "diff/unfinished.h"
-#include "merge/drop.h"
+#include "copy/copy.h"
+#include "diff/diff.h"
 #include "merge/merge.h"
-#include "merge/transact.h"
-#include "object/dirty.h"
-#include "plain/form.h"
+#include "plain/plain.h"
 
 struct request {
 	unsigned partition;

@@ -7,7 +7,7 @@
  * shard then adds them and takes the next version, which replicates in turn. That ends, because the
  * fields of an index only grow (ADR 165).
  */
-#include "libraries.h"
+#include "crdt-local.h"
 
 #include <sys/param.h>
 
@@ -15,9 +15,8 @@
 #include "bulkhead/store/catalog.h"
 #include "bulkhead/store/replicated.h"
 #include "bulkhead/store/scripts.h"
-#include "merge/transact.h"
+#include "merge/merge.h"
 #include "object/stamps.h"
-#include "replica-local.h"
 
 enum { CHANGES_MAX = 1000 }; /* of one name, that a shard may have missed */
 

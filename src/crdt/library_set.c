@@ -1,15 +1,14 @@
 /*   set:  0 u8 | for each library: name length, code length, functions as varints | data as a byte
  *         string (store/scripts.h)
  */
-#include "library_set.h"
+#include "crdt-local.h"
 
 #include <stdlib.h>
 
 #include "bulkhead/base/scratch.h"
 #include "bulkhead/crdt/definition.h"
 #include "bulkhead/store/scripts.h"
-#include "merge/transact.h"
-#include "replica-local.h"
+#include "merge/merge.h"
 
 void library_set_report(struct replica *r, struct buf *out)
 {

@@ -12,21 +12,13 @@
 
 #include "bulkhead/crdt/term.h"
 #include "bulkhead/store/gate.h"
-#include "copy/receiver.h"
-#include "copy/source.h"
-#include "diff/compare.h"
-#include "libraries.h"
-#include "merge/record.h"
-#include "merge/transact.h"
-#include "object/key.h"
-#include "object/retention.h"
-#include "object/scratch.h"
+#include "copy/copy.h"
+#include "diff/diff.h"
+#include "crdt-local.h"
+#include "merge/merge.h"
 #include "object/walk.h"
-#include "plain/form.h"
-#include "plain/shed.h"
-#include "replica-local.h"
+#include "plain/plain.h"
 #include "types/string/crdt/patch.h"
-#include "upgrade.h"
 
 enum {
 	SAMPLE = 64,

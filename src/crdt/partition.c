@@ -4,15 +4,13 @@
  * Invariant: a copy is dropped only if the owners' vector includes it, and later writes to the
  * partition belong to a new epoch.
  */
-#include "partition.h"
+#include "crdt-local.h"
 
 #include "bulkhead/crdt/term.h"
 #include "bulkhead/store/replicated.h"
-#include "merge/record.h"
-#include "merge/transact.h"
+#include "merge/merge.h"
 #include "object/stamps.h"
-#include "plain/form.h"
-#include "replica-local.h"
+#include "plain/plain.h"
 
 static enum refusal claim(struct replica *r, void *arg)
 {

@@ -1,9 +1,5 @@
 /* The implementation of each value type. */
-#include "registry.h"
-
-#include "object/key.h"
-#include "object/object.h"
-#include "replica-local.h"
+#include "crdt-local.h"
 
 const struct object_type *const object_types[TYPE__COUNT] = {
 #define TYPE(number, id, folder, ...) &folder##_object,

@@ -13,8 +13,8 @@
 #include "bulkhead/crdt/backlog.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/catalog.h"
-#include "merge/transact.h"
-#include "object/key.h"
+#include "merge/merge.h"
+#include "object/object-local.h"
 #include "replica-local.h"
 
 #define TICK (NODE_ID_MAX + 1ull) /* between consecutive stamps of a node */

@@ -31,7 +31,7 @@ struct sample_pause {
 	uint64_t until_ms, ms;
 };
 
-/* See object/retention.h. */
+/* See object/retention.c. */
 struct retention {
 	uint64_t heard_ms;                      /* see WORKER_WATERMARKS */
 	uint64_t last_stable_ms, last_heard_ms; /* the latest that were not 0, or the start */
@@ -122,9 +122,9 @@ struct replica {
 	struct receiver *receivers[BH_PARTITIONS];
 	uint64_t staged_bytes[BH_PARTITIONS]; /* by which each copy has made the data grow */
 	bool has_leftovers; /* a partition without a receiver may have staged data */
-	struct drop_permit *permits[BH_PARTITIONS]; /* merge/drop.h */
+	struct drop_permit *permits[BH_PARTITIONS]; /* merge/drop.c */
 	struct comparison *comparisons[BH_PARTITIONS];
-	bool is_unfinished[BH_PARTITIONS], has_reported_unfinished; /* diff/unfinished.h */
+	bool is_unfinished[BH_PARTITIONS], has_reported_unfinished; /* diff/unfinished.c */
 	struct buf spooled;                                         /* not yet merged */
 	struct buf restarts;                                        /* of that diff: diff_merge() */
 	struct {

@@ -10,16 +10,11 @@
 #include "bulkhead/log/buffer.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/gate.h"
-#include "copy/receiver.h"
-#include "cut.h"
-#include "library_set.h"
-#include "merge/ahead.h"
-#include "merge/assembly.h"
-#include "merge/drop.h"
+#include "copy/copy.h"
+#include "crdt-local.h"
+#include "merge/merge.h"
 #include "object/stamps.h"
-#include "replica-local.h"
 #include "round-local.h"
-#include "serve.h"
 
 static uint64_t load(const _Atomic uint64_t *word)
 {

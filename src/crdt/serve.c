@@ -3,7 +3,7 @@
  * Invariant: requests are answered in order, and handling one twice changes nothing, except that a
  * message is published again.
  */
-#include "serve.h"
+#include "crdt-local.h"
 
 #include "bulkhead/base/spill.h"
 #include "bulkhead/crdt/backlog.h"
@@ -11,29 +11,13 @@
 #include "bulkhead/crdt/term.h"
 #include "bulkhead/store/post_client.h"
 #include "audit/audit.h"
-#include "copy/receiver.h"
-#include "copy/source.h"
-#include "cut.h"
-#include "diff/answer.h"
-#include "diff/compare.h"
-#include "diff/unfinished.h"
-#include "in_place.h"
-#include "libraries.h"
-#include "merge/accesses.h"
-#include "merge/ahead.h"
-#include "merge/assembly.h"
-#include "merge/drop.h"
+#include "copy/copy.h"
+#include "diff/diff.h"
 #include "merge/merge.h"
-#include "merge/transact.h"
-#include "object/dirty.h"
 #include "object/recent.h"
-#include "object/retention.h"
 #include "object/stamps.h"
 #include "object/subscribers.h"
-#include "partition.h"
-#include "replica-local.h"
 #include "round-local.h"
-#include "upgrade.h"
 
 void replica_connect(struct replica *r)
 {

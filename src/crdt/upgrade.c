@@ -1,15 +1,12 @@
 /* Prepares a shard for its first peer. Until then it keeps its data as in version 2 of the peer
  * protocol, where consumers and pending entries have no records. The step to version 3 is stored
  * with the data. A walk over the streams then writes the missing records, which peers receive. */
-#include "upgrade.h"
+#include "crdt-local.h"
 
 #include "bulkhead/store/replicated.h"
-#include "merge/transact.h"
-#include "object/key.h"
-#include "object/scratch.h"
+#include "merge/merge.h"
 #include "object/stamps.h"
 #include "object/walk.h"
-#include "replica-local.h"
 #include "types/stream/crdt/stream_object.h"
 
 enum { BUCKETS_PER_STEP = 256 };

@@ -2,7 +2,7 @@
  *
  * The steps are driven from here, because this program outlives the restart of its own node. Every
  * request (ADMIN_MEMBER) can be repeated without harm, so a lost one is simply sent again. */
-#include "commands.h"
+#include "ctl-local.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -4,7 +4,7 @@
  * Invariant: a restore that a running server has not accepted is not pending. It would
  * replace the data at some later restart.
  */
-#include "commands.h"
+#include "ctl-local.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -16,7 +16,6 @@
 
 #include "bulkhead/ipc/admin.h"
 #include "bulkhead/ipc/staged_restore.h"
-#include "program.h"
 
 static const char usage[] =
 	"usage: bulkheadctl [--dir DIR] cluster restore --to-time TIME --from ARCHIVE [OPTION]...\n"

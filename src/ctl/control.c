@@ -1,4 +1,4 @@
-#include "control.h"
+#include "ctl-local.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -2,13 +2,11 @@
  * A server that runs is asked for the file by SYNC, as redis-cli --rdb does; the data of one that
  * does not is read by bulkhead-export from its directory. A file gets its name when it is complete.
  */
-#include "commands.h"
+#include "ctl-local.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
-#include <stdbool.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -16,15 +14,10 @@
 #include <sysexits.h>
 #include <unistd.h>
 
-#include "bulkhead/base/cmdline.h"
 #include "bulkhead/base/io.h"
 #include "bulkhead/base/newfile.h"
 #include "bulkhead/ipc/export.h"
 #include "bulkhead/ipc/follower.h"
-
-#include "export_file.h"
-#include "login.h"
-#include "program.h"
 
 enum { MARK_BYTES = 40, LINE_BYTES = 512, READ_BYTES = 256 << 10 };
 

@@ -1,8 +1,7 @@
-#include "export_file.h"
+#include "ctl-local.h"
 
 #include <ctype.h>
 #include <errno.h>
-#include <stdio.h>
 #include <string.h>
 #include <sys/param.h>
 

@@ -1,8 +1,6 @@
-#include "login.h"
+#include "ctl-local.h"
 
 #include <fcntl.h>
-#include <jansson.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sysexits.h>

@@ -9,8 +9,6 @@
  * end of the answer, so the outcome is unknown.
  */
 #include <errno.h>
-#include <stdbool.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sysexits.h>
@@ -22,11 +20,7 @@
 #include "bulkhead/ipc/admin.h"
 #include "bulkhead/ipc/limits.h"
 #include "bulkhead/ipc/service.h"
-#include "commands.h"
-#include "control.h"
-#include "login.h"
-#include "options.h"
-#include "program.h"
+#include "ctl-local.h"
 
 #ifndef PACKAGE_VERSION
 #define PACKAGE_VERSION "unversioned"

@@ -1,12 +1,9 @@
-#include "members.h"
+#include "ctl-local.h"
 
 #include <inttypes.h>
 #include <limits.h>
-#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
-
-#include "login.h"
 
 static bool is_set(struct client *server, const char *name)
 {

@@ -1,7 +1,6 @@
-#include "options.h"
+#include "ctl-local.h"
 
 #include <stdarg.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>

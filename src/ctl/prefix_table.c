@@ -6,7 +6,7 @@
  * prefix. The threshold rises until few enough rows remain. So an id that was not recognized makes
  * a prefix shorter, but loses no key, and the prefixes with the most bytes keep their rows.
  */
-#include "prefix_table.h"
+#include "ctl-local.h"
 
 #include <ctype.h>
 #include <stdlib.h>

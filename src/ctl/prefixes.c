@@ -1,10 +1,9 @@
 /* `bulkheadctl prefixes` walks the keys as an ordinary client, with SCAN, MEMORY USAGE and PTTL.
  * None of those counts as a use of a key, and none looks at more than 1,000 elements. The batches
  * are short and a pause follows each, so that other clients' requests pass between them. */
-#include "commands.h"
+#include "ctl-local.h"
 
 #include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
@@ -14,8 +13,6 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/json.h"
 #include "bulkhead/metrics/snapshot.h"
-#include "login.h"
-#include "prefix_table.h"
 
 #define WHO "bulkheadctl prefixes"
 #define BATCH_KEYS "100"

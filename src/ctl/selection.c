@@ -1,9 +1,8 @@
-#include "selection.h"
+#include "ctl-local.h"
 
 #include <string.h>
 
 #include "bulkhead/base/glob.h"
-#include "commands.h"
 
 enum { SELECTORS_MAX = 1000 }; /* every key of the source is compared with each */
 

@@ -1,6 +1,6 @@
 /* Polls the control socket for metrics and draws the difference between two readings. On a terminal
  * it redraws the screen until q is pressed; otherwise it prints one frame after another. */
-#include "commands.h"
+#include "ctl-local.h"
 
 #include <math.h>
 #include <poll.h>
@@ -12,10 +12,7 @@
 #include <termios.h>
 #include <unistd.h>
 
-#include "bulkhead/base/cmdline.h"
 #include "bulkhead/ipc/admin.h"
-
-#include "top_frame.h"
 
 #define ENTER_SCREEN "\033[?1049h\033[?25l"
 #define LEAVE_SCREEN "\033[?25h\033[?1049l"

@@ -1,7 +1,6 @@
-#include "top_frame.h"
+#include "ctl-local.h"
 
 #include <math.h>
-#include <stdio.h>
 #include <string.h>
 
 /* Returned by value, so that several can be arguments of one printf(). */

@@ -1,17 +1,13 @@
 /* The commands that restore an archive into a temporary directory, only to read its data. */
-#include "commands.h"
+#include "ctl-local.h"
 
 #include <fcntl.h>
 #include <limits.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sysexits.h>
 
 #include "bulkhead/log/names.h"
-#include "login.h"
-#include "program.h"
-#include "selection.h"
 
 enum { OPTION_BYTES = 16 };
 

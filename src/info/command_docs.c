@@ -1,7 +1,7 @@
 /* COMMAND DOCS: the documentation columns of the command table, and docs/. */
 #include "bulkhead/resp/writer.h"
 #include "docs/docs.h"
-#include "queries.h"
+#include "info-local.h"
 
 static const char *const type_names[] = {
 	[ARG_KEY] = "key",          [ARG_STRING] = "string",   [ARG_INTEGER] = "integer",

@@ -8,7 +8,7 @@
 #include "bulkhead/command/modules.h"
 #include "bulkhead/resp/writer.h"
 #include "docs/docs.h"
-#include "queries.h"
+#include "info-local.h"
 
 enum { SPEC_KEYS_MAX = 8, SPEC_ARGS_MAX = 8 };
 

@@ -7,7 +7,7 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/info/checkpoints.h"
 #include "bulkhead/ipc/searchpage.h"
-#include "sections.h"
+#include "info-local.h"
 
 struct figure_group figures_begin(struct figures *list)
 {

@@ -3,7 +3,7 @@
 
 #include "bulkhead/command/debug_protocol.h"
 #include "bulkhead/resp/writer.h"
-#include "queries.h"
+#include "info-local.h"
 
 static const char *write_help(const struct query *q, const char *container,
 			      const char *const *lines)

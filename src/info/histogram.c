@@ -1,7 +1,7 @@
 /* LATENCY HISTOGRAM, over the pages of all processes. */
 #include "bulkhead/info/totals.h"
 #include "bulkhead/resp/writer.h"
-#include "queries.h"
+#include "info-local.h"
 
 /* One command's calls by microseconds, cumulative; false if it has not been called. Of the powers
  * of two those are shown that add calls to the one before, as in Redis. */

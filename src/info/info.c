@@ -4,15 +4,13 @@
  * A field that stands for something Bulkhead does not have is left out, unless monitoring tools ask
  * for it and a plain 0 or "ok" is the truth.
  */
-#include "bulkhead/command/arg.h"
-#include "bulkhead/info/info.h"
 
 #include <stdarg.h>
 #include <stdio.h>
 
 #include "bulkhead/base/panic.h"
 #include "bulkhead/command/table.h"
-#include "sections.h"
+#include "info-local.h"
 
 /* The sections in OF_NODE show rows of figures_of_node(). */
 enum section_set { IN_DEFAULT = 1, IN_ALL = 2, IN_EVERYTHING = 4, OF_NODE = 8 };

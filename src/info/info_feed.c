@@ -4,7 +4,7 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/feed/reader.h"
-#include "sections.h"
+#include "info-local.h"
 
 static struct feed_status look_at_feed(const struct node_view *view, struct feed_node *ret)
 {

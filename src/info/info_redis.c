@@ -11,7 +11,7 @@
 #include "bulkhead/command/table.h"
 #include "bulkhead/feed/reader.h"
 #include "bulkhead/mesh/page.h"
-#include "sections.h"
+#include "info-local.h"
 
 enum { LRU_BITS = 24 };
 

@@ -7,7 +7,7 @@
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/num.h"
 #include "bulkhead/info/replication.h"
-#include "sections.h"
+#include "info-local.h"
 
 static void write_replicas(const struct info *i, const struct member_replication *r)
 {

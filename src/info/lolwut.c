@@ -1,5 +1,5 @@
 #include "bulkhead/resp/writer.h"
-#include "queries.h"
+#include "info-local.h"
 
 /* A ship with a compartment per shard; one that is held is flooded. */
 static void draw_ship(const struct node_view *node, struct buf *out)

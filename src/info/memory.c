@@ -2,8 +2,7 @@
 
 #include "bulkhead/info/totals.h"
 #include "bulkhead/resp/writer.h"
-#include "queries.h"
-#include "sections.h"
+#include "info-local.h"
 
 #define MIB (1024.0 * 1024.0)
 

@@ -1,4 +1,4 @@
-#include "queries.h"
+#include "info-local.h"
 
 const char *query_answer(enum command_id id, const struct query *q)
 {

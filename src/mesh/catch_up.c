@@ -20,29 +20,21 @@
  * Invariant: a node that knows another member becomes CAUGHT_UP only if it has reached a goal in
  * every partition that it holds or owns, and no link has a goal that it has not reached.
  */
-#include "catch_up.h"
+#include "mesh-local.h"
 
 #include <inttypes.h>
 
 #include "bulkhead/crdt/delta.h"
 #include "bulkhead/mesh/colocation.h"
 #include "bulkhead/mesh/user_sources.h"
-#include "membership/addresses.h"
-#include "membership/members.h"
-#include "membership/origins.h"
-#include "membership/reach.h"
-#include "membership/vetting.h"
-#include "placement/ownership.h"
+#include "membership/membership.h"
+#include "placement/placement-local.h"
 #include "state/lookup.h"
-#include "sync/definitions.h"
-#include "sync/diverged/divergence.h"
-#include "sync/libraries.h"
-#include "sync/management.h"
-#include "sync/prefix/integrity.h"
-#include "sync/spool.h"
-#include "transport/channel.h"
-#include "transport/connection.h"
-#include "util/events.h"
+#include "sync/sync.h"
+#include "sync/diverged/diverged.h"
+#include "sync/prefix/prefix.h"
+#include "transport/transport.h"
+#include "util/util.h"
 
 /* How long a peer gets to connect, and then to report, before it counts as unreachable. */
 enum { ANSWER_US = PEER_DOWN_US };

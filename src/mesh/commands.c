@@ -1,6 +1,6 @@
 /* The subcommands of `bulkheadctl cluster` that the mesh runs; see mesh_command(). A handler keeps
  * no state of its own, so a command survives a restart of the gossip process. */
-#include "commands.h"
+#include "mesh-local.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -9,16 +9,8 @@
 #include "bulkhead/base/num.h"
 #include "bulkhead/base/peers.h"
 #include "bulkhead/store/tx.h"
-#include "failover.h"
-#include "membership/addresses.h"
-#include "membership/leave.h"
-#include "membership/members.h"
-#include "membership/reach.h"
-#include "placement/ownership.h"
-#include "placement/routes.h"
-#include "rebalance.h"
-#include "recover.h"
-#include "shard_repair.h"
+#include "membership/membership.h"
+#include "placement/placement-local.h"
 #include "state/lookup.h"
 #include "util/containers.h"
 

@@ -1,15 +1,10 @@
 /* `bulkheadctl cluster failover`: asks the primaries for a handover, and watches the records. */
-#include "failover.h"
+#include "mesh-local.h"
 
 #include <inttypes.h>
 
 #include "bulkhead/base/num.h"
-#include "commands.h"
-#include "primary/election.h"
-#include "primary/handover.h"
-#include "primary/leaders.h"
-#include "primary/priority.h"
-#include "primary/quorum.h"
+#include "primary/primary.h"
 #include "state/lookup.h"
 
 enum { MOVE_MS = 5000, ACTIVATE_MS = 60000 };

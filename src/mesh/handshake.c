@@ -4,24 +4,14 @@
  * Invariant: a link is created only after both sides have sent WELCOME, and it replaces any earlier
  * link to that node.
  */
-#include "handshake.h"
+#include "mesh-local.h"
 
 #include <inttypes.h>
 
-#include "catch_up.h"
-#include "membership/addresses.h"
-#include "membership/cluster_id.h"
-#include "membership/members.h"
-#include "membership/origins.h"
-#include "membership/reach.h"
-#include "membership/version.h"
-#include "peer_link.h"
-#include "rule.h"
+#include "membership/membership.h"
 #include "state/lookup.h"
-#include "transport/channel.h"
-#include "transport/connection.h"
-#include "util/events.h"
-#include "util/printable.h"
+#include "transport/transport.h"
+#include "util/util.h"
 
 enum {
 	WORKERS_WAIT_US = 1000 * 1000,

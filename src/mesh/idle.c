@@ -5,9 +5,9 @@
  * Invariant: no timeout ends later for it. A peer or worker that is late restores the full rate
  * long before any timeout can end.
  */
-#include "idle.h"
+#include "mesh-local.h"
 
-#include "membership/members.h"
+#include "membership/membership.h"
 
 enum {
 	QUIET_US = 1000 * 1000,

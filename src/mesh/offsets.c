@@ -7,14 +7,14 @@
  *
  * Invariant: a replica is told its primary's offset only if it has acknowledged every write.
  */
-#include "offsets.h"
+#include "mesh-local.h"
 
 #include "bulkhead/base/hash.h"
 #include "bulkhead/store/tx.h"
-#include "placement/ownership.h"
-#include "primary/leaders.h"
-#include "transport/channel.h"
-#include "util/printable.h"
+#include "placement/placement-local.h"
+#include "primary/primary.h"
+#include "transport/transport.h"
+#include "util/util.h"
 
 #define OFFSET_MAX (1ull << 62) /* clients parse a signed number */
 

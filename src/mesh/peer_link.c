@@ -3,26 +3,17 @@
  * Invariant: a link, its connection and its peer point to each other, so a peer has at most one
  * link. Nothing refers to a destroyed link.
  */
-#include "peer_link.h"
+#include "mesh-local.h"
 
 #include "bulkhead/base/mem.h"
-#include "catch_up.h"
 #include "consensus/consensus.h"
-#include "membership/members.h"
-#include "membership/reach.h"
-#include "membership/vetting.h"
-#include "placement/ownership.h"
-#include "primary/quorum.h"
-#include "sync/causal/cuts.h"
-#include "sync/definitions.h"
-#include "sync/inbox.h"
-#include "sync/prefix/intake.h"
-#include "sync/push.h"
-#include "sync/read_barrier.h"
-#include "sync/repair.h"
-#include "sync/subscribers.h"
-#include "transport/flow.h"
-#include "transport/lanes.h"
+#include "membership/membership.h"
+#include "placement/placement-local.h"
+#include "primary/primary.h"
+#include "sync/causal/causal.h"
+#include "sync/sync.h"
+#include "sync/prefix/prefix.h"
+#include "transport/transport.h"
 #include "util/containers.h"
 
 void link_create(struct mesh *m, struct mesh_stream *s, struct peer *peer)

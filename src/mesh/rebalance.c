@@ -1,17 +1,14 @@
 /* `bulkheadctl cluster rebalance`: plans new pins from the measured load, and puts them into the
  * member table, which spreads and saves them. */
-#include "rebalance.h"
+#include "mesh-local.h"
 
 #include <inttypes.h>
 
 #include "bulkhead/base/mem.h"
-#include "commands.h"
-#include "membership/members.h"
-#include "placement/balance.h"
-#include "placement/load.h"
-#include "placement/ownership.h"
+#include "membership/membership.h"
+#include "placement/placement-local.h"
 #include "placement/placement.h"
-#include "primary/leaders.h"
+#include "primary/primary.h"
 #include "state/lookup.h"
 
 /* Below this many commands per second, the load is noise and partitions count the same. */

@@ -2,18 +2,13 @@
  * members that this node hears become the voters, and all others are forgotten, so that they cannot
  * return with another history.
  */
-#include "recover.h"
+#include "mesh-local.h"
 
 #include <inttypes.h>
 
-#include "commands.h"
-#include "consensus/campaign.h"
-#include "consensus/election_state.h"
-#include "consensus/vote_state.h"
-#include "consensus/voters.h"
-#include "membership/members.h"
-#include "membership/reach.h"
-#include "sync/causal/log.h"
+#include "consensus/consensus.h"
+#include "membership/membership.h"
+#include "sync/causal/causal.h"
 
 enum {
 	ELECTION_MS = 30000,

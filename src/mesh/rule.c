@@ -8,16 +8,13 @@
  * Invariant: both ends of a link have the same rule. At most one end of a connection adopts,
  * because both decide by the claims that were sent.
  */
-#include "rule.h"
+#include "mesh-local.h"
 
 #include "bulkhead/crdt/delta.h"
 #include "bulkhead/crdt/relocate.h"
-#include "catch_up.h"
-#include "membership/members.h"
-#include "membership/origins.h"
+#include "membership/membership.h"
 #include "state/lookup.h"
-#include "transport/channel.h"
-#include "transport/connection.h"
+#include "transport/transport.h"
 
 static bool has_keys(const struct mesh *m)
 {

@@ -14,14 +14,14 @@
  * rule, and has merged the relocations of each. With one writer that holds even if no key moves,
  * and the node does not lead meanwhile: it would succeed a primary whose writes it cannot get.
  */
-#include "rule_change.h"
+#include "mesh-local.h"
 
 #include "bulkhead/base/colocate.h"
 #include "bulkhead/crdt/relocate.h"
-#include "membership/members.h"
+#include "membership/membership.h"
 #include "state/lookup.h"
-#include "transport/channel.h"
-#include "util/events.h"
+#include "transport/transport.h"
+#include "util/util.h"
 
 static bool has_moved_keys(const struct stored_vector *stored)
 {

@@ -9,17 +9,14 @@
  * Invariant: a lost partition serves no client, is no source for a peer, and does not make this
  * node a primary or a voter. No timeout and no restart ends that.
  */
-#include "shard_repair.h"
+#include "mesh-local.h"
 
 #include "bulkhead/base/num.h"
-#include "catch_up.h"
-#include "commands.h"
-#include "consensus/vote_state.h"
-#include "membership/members.h"
-#include "membership/reach.h"
+#include "consensus/consensus.h"
+#include "membership/membership.h"
 #include "state/lookup.h"
-#include "sync/causal/log.h"
-#include "util/events.h"
+#include "sync/causal/causal.h"
+#include "util/util.h"
 
 enum {
 	SOURCE_WAIT_MS = 5000, /* for connections and an election */

@@ -1,20 +1,17 @@
 /* Builds the status table for operators. It only reads the state. */
 #include <stdio.h>
 
-#include "catch_up.h"
-#include "consensus/describe.h"
-#include "membership/members.h"
-#include "membership/reach.h"
-#include "offsets.h"
-#include "placement/routes.h"
+#include "mesh-local.h"
+#include "consensus/consensus.h"
+#include "membership/membership.h"
+#include "placement/placement-local.h"
 #include "primary/primary.h"
 #include "state/lookup.h"
-#include "state/mesh.h"
-#include "sync/causal/gate.h"
-#include "sync/diverged/terms.h"
-#include "sync/repair.h"
-#include "transport/flow.h"
-#include "util/printable.h"
+#include "sync/causal/causal.h"
+#include "sync/diverged/diverged.h"
+#include "sync/sync.h"
+#include "transport/transport.h"
+#include "util/util.h"
 
 enum { LAG_NOTED_MS = 1000 };
 

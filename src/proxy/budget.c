@@ -13,7 +13,7 @@
 #include "bulkhead/command/exec.h"
 #include "bulkhead/ipc/ledger.h"
 #include "bulkhead/ipc/searchpage.h"
-#include "memory/slab.h"
+#include "memory/memory.h"
 #include "proxy.h"
 
 enum {

@@ -6,17 +6,13 @@
 
 #include "holds.h"
 #include "multi/transaction.h"
-#include "pubsub/audience.h"
-#include "reply/loan.h"
-#include "reply/pending.h"
-#include "routing/again.h"
+#include "pubsub/pubsub.h"
+#include "reply/reply.h"
+#include "routing/routing.h"
 #include "routing/batch.h"
 #include "routing/blocked.h"
-#include "routing/group.h"
-#include "routing/quiet.h"
-#include "routing/shards.h"
-#include "search/requests.h"
-#include "session/pause.h"
+#include "search/search.h"
+#include "session/session.h"
 
 /* Where each request ring ended when the pause began. */
 static uint64_t ends[BH_SHARDS_MAX];

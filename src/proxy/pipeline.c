@@ -15,19 +15,13 @@
 #include "pipeline.h"
 
 #include "bulkhead/base/cluster_mode.h"
-#include "acl/changes.h"
+#include "acl/acl.h"
 #include "budget.h"
 #include "multi/transaction.h"
-#include "pubsub/message_order.h"
 #include "pubsub/pubsub.h"
-#include "redirect/strong.h"
+#include "redirect/redirect.h"
 #include "routing/blocked.h"
-#include "routing/group.h"
-#include "routing/loaded.h"
-#include "routing/peek.h"
-#include "routing/route.h"
-#include "routing/scripts.h"
-#include "routing/throttle.h"
+#include "routing/routing.h"
 
 /* Blocking commands that go alone after a failed speculation. An abort delays other clients too. */
 enum { BACKOFF_MIN = 8, BACKOFF_MAX = 4096 };

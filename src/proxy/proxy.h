@@ -30,7 +30,7 @@
 #include "bulkhead/resp/parser.h"
 #include "bulkhead/store/reader.h"
 #include "reply/output.h"
-#include "util/table.h"
+#include "util/util.h"
 
 struct again;
 struct blocked;
@@ -102,7 +102,7 @@ struct shard_link {
 	struct request_head *batch_begin; /* in the ring; NULL: not in the open batch */
 	struct reply_reader reader;
 	uint64_t reply_position;
-	uint64_t reply_limit, reply_cleared; /* routing/withheld.h */
+	uint64_t reply_limit, reply_cleared; /* routing/withheld.c */
 	struct doorbell bell;
 	struct ring_rest rest; /* of the requests */
 	uint64_t in_flight;
@@ -155,11 +155,11 @@ struct pending {
 	bool is_waiting;     /* its shard keeps it, and owes no answer now */
 	bool is_silent;      /* CLIENT REPLY OFF or SKIP: the reply is dropped in its turn */
 	bool takes_loans;    /* on_done's passes on what is long, instead of looking into it */
-	bool is_message;     /* no reply, but what stands between replies: push.h */
+	bool is_message;     /* no reply, but what stands between replies: push.c */
 	bool is_confined;    /* a script that later commands do not wait for: route_confined() */
 	bool is_multi_write; /* cross-shard: no worker refuses its parts */
 	bool accepts_stale;  /* its client had sent READONLY */
-	bool is_member;      /* of a group, and not yet sent alone: group.h */
+	bool is_member;      /* of a group, and not yet sent alone: group.c */
 	bool has_changed;    /* several shards: one that has answered may have changed data */
 	bool has_write;      /* of an EXEC: it has a write command */
 	uint32_t usec;       /* of the slowest part that has answered */
@@ -185,7 +185,7 @@ struct pending {
 	uint32_t slab_count;
 };
 
-/* ---- ACL users; acl/users.h manages the set ---- */
+/* ---- ACL users; acl/users.c manages the set ---- */
 
 /* What a new set of users does to one that is there. */
 enum user_fate { USER_STAYS, USER_CHANGES, USER_ENDS_LOGINS, USER_GOES };
@@ -212,7 +212,7 @@ struct suspended {
 };
 
 enum client_flag {
-	CLIENT_CLOSE_AFTER_REPLY = 1u << 0, /* it is ending: session/ending.h */
+	CLIENT_CLOSE_AFTER_REPLY = 1u << 0, /* it is ending: session/ending.c */
 	CLIENT_CLOSING = 1u << 1,           /* on the way out; do not touch */
 	CLIENT_MONITOR = 1u << 2,
 	CLIENT_REPLY_OFF = 1u << 3,
@@ -221,7 +221,7 @@ enum client_flag {
 	CLIENT_NO_EVICT = 1u << 6,
 	CLIENT_NO_TOUCH = 1u << 7,
 	CLIENT_DIRTY = 1u << 8,       /* on the list of clients to write to */
-	CLIENT_SAW_REPLICA = 1u << 9, /* it was last told that this node is one: primary.h */
+	CLIENT_SAW_REPLICA = 1u << 9, /* it was last told that this node is one: primary.c */
 	CLIENT_BARRIER = 1u << 10,    /* its next command waits for the replies before it */
 	CLIENT_AUTHENTICATED = 1u << 11,
 	CLIENT_HOLDS_OUTPUT = 1u << 15, /* more replies are about to come: write them together */
@@ -231,8 +231,8 @@ enum client_flag {
 	CLIENT_CACHING = 1u << 19, /* it has said something else than usual about that */
 	/* Clients of other proxies may have their tracking messages redirected to it. */
 	CLIENT_IS_TARGET = 1u << 20,
-	CLIENT_RESTRICTED = 1u << 21, /* its user may not do everything: users.h */
-	CLIENT_TAKES_RDB = 1u << 22,  /* after SYNC or PSYNC: export.h, feed/replicas.h */
+	CLIENT_RESTRICTED = 1u << 21, /* its user may not do everything: users.c */
+	CLIENT_TAKES_RDB = 1u << 22,  /* after SYNC or PSYNC: export.c, feed/replicas.c */
 	CLIENT_ONLY_READS = 1u << 23, /* so does the script that it waited to run: scripts_ask() */
 	CLIENT_FROZEN = 1u << 24,     /* for a handover: it is neither read nor run */
 	CLIENT_READS_REPLICAS = 1u << 25, /* it has sent READONLY */
@@ -254,7 +254,7 @@ enum client_wait {
 	WAIT_DATA,   /* its last command is a blocking one (blocked.c); the socket is still read */
 };
 
-/* When the running command joins the open group: group.h. */
+/* When the running command joins the open group: group.c. */
 enum grouping {
 	GROUPING_NONE,
 	GROUPING_SHARED,      /* if it needs a two-phase commit that others can share */
@@ -265,7 +265,7 @@ enum grouping {
 
 enum written_state { WRITTEN_SOUND, WRITTEN_LOST, WRITTEN_REPORTED };
 
-/* The partitions that a client has written, for WAIT in cluster mode (reply/written.h). */
+/* The partitions that a client has written, for WAIT in cluster mode (reply/written.c). */
 struct written {
 	struct partset recent;      /* since its last WAIT */
 	struct partset earlier;     /* before that */
@@ -343,9 +343,9 @@ struct client {
 	bool is_multiplexed;   /* its last input came before the replies to the earlier one */
 	bool has_sent_all;     /* its input has ended */
 	bool is_unreachable;   /* its socket has failed: its input still runs, without replies */
-	bool is_muted;         /* it gets no more replies, and is about to end: reply/outage.h */
+	bool is_muted;         /* it gets no more replies, and is about to end: reply/outage.c */
 	bool is_dismissed;     /* client_dismiss() */
-	bool is_in_hangup_set; /* session/consumers.h */
+	bool is_in_hangup_set; /* session/consumers.c */
 	bool has_left_unread;  /* it has hung up while its socket was not read */
 	uint64_t present_ns;   /* its input counts as received at this monotonic time */
 	enum client_wait wait;

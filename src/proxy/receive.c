@@ -12,31 +12,16 @@
 #include "bulkhead/command/exec.h"
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/resp/writer.h"
-#include "acl/acl_log.h"
-#include "acl/audit.h"
+#include "acl/acl.h"
 #include "budget.h"
 #include "client/client.h"
 #include "proxy.h"
-#include "pubsub/message_order.h"
-#include "pubsub/monitor.h"
 #include "pubsub/pubsub.h"
-#include "redirect/strong.h"
-#include "reply/loan.h"
-#include "reply/merge.h"
-#include "reply/outage.h"
-#include "reply/pending.h"
-#include "reply/unsaved.h"
-#include "routing/absent.h"
-#include "routing/again.h"
+#include "redirect/redirect.h"
+#include "reply/reply.h"
+#include "routing/routing.h"
 #include "routing/blocked.h"
-#include "routing/scripts.h"
-#include "routing/shards.h"
-#include "routing/withheld.h"
 #include "session/session.h"
-#include "stats/cross_shard.h"
-#include "stats/latency.h"
-#include "stats/slowlog.h"
-#include "stats/spans.h"
 #include "stats/stats.h"
 
 #define CANNOT_BLOCK "-ERR internal error: the command cannot block\r\n"
@@ -247,7 +232,7 @@ __attribute__((noinline)) static bool is_unconfirmed(struct shard_link *l, struc
 	const bool was_owed = !p->is_waiting;
 	if (p->parts_total == 1)
 		stats_count_error(error, strlen(error));
-	/* Not straight into the output, since the connection may end instead (reply/outage.h). */
+	/* Not straight into the output, since the connection may end instead (reply/outage.c). */
 	const bool is_whole = p->parts_total == 1 && pending_wants_reply(p);
 	resp_write_error(is_whole ? &p->reply : pending_part_begin(p, l->index), error);
 	end_part(p, l->index, true);

@@ -16,12 +16,11 @@
 #include "bulkhead/log/mirror.h"
 #include "holds.h"
 #include "proxy.h"
-#include "reply/pending.h"
+#include "reply/reply.h"
 #include "routing/blocked.h"
-#include "routing/shards.h"
-#include "routing/withheld.h"
-#include "search/requests.h"
-#include "session/loader.h"
+#include "routing/routing.h"
+#include "search/search.h"
+#include "session/session.h"
 
 /* A worker that waits for room in its WAL buffer says so several times in a millisecond. */
 enum { LOG_WAIT_MS = 10 };

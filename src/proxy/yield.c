@@ -14,9 +14,8 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/scratch.h"
 #include "multi/transaction.h"
-#include "routing/awaited.h"
+#include "routing/routing.h"
 #include "routing/blocked.h"
-#include "routing/early.h"
 
 uint32_t yield_categories;
 

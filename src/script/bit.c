@@ -1,5 +1,4 @@
 /* bit: operations on 32-bit integers, with the results of Lua BitOp, which Redis brings. */
-#include <stdint.h>
 #include <string.h>
 
 #include "script-local.h"

@@ -1,6 +1,6 @@
 /* Reads Lua 5.3's dump format. The input comes from the linked compiler, never from a client, so a
  * malformed dump is a panic. */
-#include "bytecode.h"
+#include "script-local.h"
 
 #include <string.h>
 

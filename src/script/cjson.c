@@ -8,7 +8,7 @@
  */
 #include <limits.h>
 
-#include "cjson.h"
+#include "script-local.h"
 
 static const char *const switch_names[] = { "off", "on", NULL };
 static const char *const invalid_names[] = { "off", "on", "null", NULL };

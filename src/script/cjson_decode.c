@@ -8,7 +8,7 @@
 #include <strings.h>
 
 #include "bulkhead/base/num.h"
-#include "cjson.h"
+#include "script-local.h"
 
 enum token_type {
 	TOKEN_OBJECT_BEGIN,

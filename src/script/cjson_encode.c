@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cjson.h"
+#include "script-local.h"
 
 struct encoder {
 	const struct cjson *cjson;

@@ -8,7 +8,7 @@
 #include <math.h>
 #include <string.h>
 
-#include "cmsgpack.h"
+#include "script-local.h"
 
 /* Tables in tables that pack() follows; deeper ones become nil. */
 #define PACK_NESTING_MAX 16

@@ -2,7 +2,7 @@
  * nothing is allocated by a count that the input claims. */
 #include <string.h>
 
-#include "cmsgpack.h"
+#include "script-local.h"
 
 struct input {
 	lua_State *L;

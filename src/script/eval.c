@@ -16,7 +16,7 @@
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/scripts.h"
 #include "engine.h"
-#include "reach.h"
+#include "script-local.h"
 
 enum { PLACES = 1024, SHA_TEXT = 2 * HASH_SHA1_SIZE, ANALYSED_BYTES_MAX = 128 << 10 };
 

@@ -1,7 +1,6 @@
 /* Tells what the caller of a C function does with its results. Lua's API does not, so this reads
  * the private call frame of Lua 5.3; script_frame_check() verifies the layout. */
 #include "bulkhead/base/panic.h"
-#include "bytecode.h"
 #include "script-local.h"
 
 /* The beginning of Lua's struct CallInfo. */

@@ -24,13 +24,9 @@
  * Lua 5.3.6 is the last of its line, so they will not change; script_numbers_check() would tell.
  */
 #include <math.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-
-#include <lauxlib.h>
-#include <lua.h>
 
 #include "bulkhead/base/num.h"
 #include "bulkhead/base/panic.h"

@@ -10,12 +10,11 @@
  *
  * Anything else ends the analysis without a proof, which costs speed but not correctness.
  */
-#include "reach.h"
+#include "script-local.h"
 
 #include <string.h>
 
 #include "bulkhead/base/mem.h"
-#include "bytecode.h"
 
 enum {
 	REGISTERS_MAX = 256,

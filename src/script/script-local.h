@@ -2,12 +2,17 @@
 #ifndef BULKHEAD_SCRIPT_SCRIPT_LOCAL_H
 #define BULKHEAD_SCRIPT_SCRIPT_LOCAL_H
 
+#include <lauxlib.h>
+#include <lua.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
-#include <lauxlib.h>
-#include <lua.h>
+#include "bulkhead/base/buf.h"
+#include "bulkhead/command/exec.h"
+#include "bulkhead/command/table.h"
+
+/* ---- shared by all files ---- */
 
 /* Numbers, numbers.c. */
 #define SCRIPT_NUMBER_MAX 32
@@ -97,5 +102,123 @@ int script_format(lua_State *L);
 /* string.gsub() and string.gmatch() likewise. Their upvalue is Lua's string.find(). */
 int script_gsub(lua_State *L);
 int script_gmatch(lua_State *L);
+
+/* ---- bytecode.c ---- */
+
+/* A compiled Lua 5.3 function, read from the output of lua_dump(). Raises no Lua errors. */
+
+/* clang-format off */
+enum opcode {
+	OP_MOVE, OP_LOADK, OP_LOADKX, OP_LOADBOOL, OP_LOADNIL, OP_GETUPVAL, OP_GETTABUP,
+	OP_GETTABLE, OP_SETTABUP, OP_SETUPVAL, OP_SETTABLE, OP_NEWTABLE, OP_SELF, OP_ADD, OP_SUB,
+	OP_MUL, OP_MOD, OP_POW, OP_DIV, OP_IDIV, OP_BAND, OP_BOR, OP_BXOR, OP_SHL, OP_SHR, OP_UNM,
+	OP_BNOT, OP_NOT, OP_LEN, OP_CONCAT, OP_JMP, OP_EQ, OP_LT, OP_LE, OP_TEST, OP_TESTSET,
+	OP_CALL, OP_TAILCALL, OP_RETURN, OP_FORLOOP, OP_FORPREP, OP_TFORCALL, OP_TFORLOOP,
+	OP_SETLIST, OP_CLOSURE, OP_VARARG, OP_EXTRAARG,
+};
+/* clang-format on */
+
+/* An operand B or C from here on is the index of a constant, plus this. */
+enum { OPERAND_CONSTANT = 256 };
+
+struct instruction {
+	enum opcode op;
+	unsigned a, b, c, bx;
+	int jump; /* relative to the next instruction */
+};
+
+/* Where a closure finds an upvalue in the enclosing function. */
+struct capture {
+	uint8_t is_register, index;
+};
+
+struct prototype {
+	unsigned registers;
+	uint32_t code_count, constant_count, capture_count, child_count;
+	const uint8_t *code;
+	struct arg *constants; /* empty unless a string */
+	const struct capture *captures;
+	struct prototype *children;
+};
+
+struct bytecode {
+	struct buf dump; /* `main` points into it */
+	struct prototype main;
+};
+
+/* Reads the Lua function at the top of the stack, and leaves it there. */
+void bytecode_init(struct bytecode *b, lua_State *L);
+void bytecode_fini(struct bytecode *b);
+
+struct instruction bytecode_at(const struct prototype *p, uint32_t pc);
+
+/* ---- cjson.c ---- */
+
+/* The settings of one instance of cjson, upvalue 1 of all its functions. */
+
+enum cjson_invalid { CJSON_INVALID_ERROR, CJSON_INVALID_ALLOWED, CJSON_INVALID_NULL };
+
+struct cjson {
+	bool converts_sparse; /* an excessively sparse array becomes an object */
+	int sparse_ratio;     /* 0: no array is excessively sparse */
+	int sparse_safe;      /* one that is no longer than this is not, either */
+	int encode_depth;
+	int decode_depth;
+	int precision;
+	bool keeps_buffer; /* kept for the answer only: there is no buffer between two calls */
+	enum cjson_invalid encode_invalid;
+	bool decodes_invalid;
+	bool marks_arrays; /* decoded arrays get a metatable with CJSON_ARRAY_FIELD */
+};
+
+/* A table whose metatable has this field is encoded as an array, even if it is empty. */
+#define CJSON_ARRAY_FIELD "__is_cjson_array"
+
+static inline struct cjson *cjson_settings(lua_State *L)
+{
+	return lua_touserdata(L, lua_upvalueindex(1));
+}
+
+int cjson_encode(lua_State *L);
+int cjson_decode(lua_State *L);
+
+/* ---- cmsgpack.c ---- */
+
+/* The bytes that begin a value of MessagePack (github.com/msgpack/msgpack, spec.md). */
+
+enum cmsgpack_byte {
+	MSGPACK_FIXMAP = 0x80,   /* and the number of pairs in 4 bits */
+	MSGPACK_FIXARRAY = 0x90, /* and the number of elements in 4 bits */
+	MSGPACK_FIXSTR = 0xa0,   /* and the length in 5 bits */
+	MSGPACK_NIL = 0xc0,
+	MSGPACK_FALSE = 0xc2,
+	MSGPACK_TRUE = 0xc3,
+	MSGPACK_FLOAT32 = 0xca,
+	MSGPACK_FLOAT64 = 0xcb,
+	MSGPACK_UINT8 = 0xcc, /* then 16, 32, 64 */
+	MSGPACK_UINT64 = 0xcf,
+	MSGPACK_INT8 = 0xd0, /* then 16, 32, 64 */
+	MSGPACK_INT64 = 0xd3,
+	MSGPACK_STR8 = 0xd9, /* then 16, 32 */
+	MSGPACK_STR16 = 0xda,
+	MSGPACK_STR32 = 0xdb,
+	MSGPACK_ARRAY16 = 0xdc, /* then 32 */
+	MSGPACK_ARRAY32 = 0xdd,
+	MSGPACK_MAP16 = 0xde, /* then 32 */
+	MSGPACK_MAP32 = 0xdf,
+	MSGPACK_FIXINT_NEGATIVE = 0xe0, /* and more: -32 to -1 */
+};
+
+int cmsgpack_unpack(lua_State *L);
+int cmsgpack_unpack_one(lua_State *L);
+int cmsgpack_unpack_limit(lua_State *L);
+
+/* ---- reach.c ---- */
+
+/* Proves that a script can access only the shards of its declared keys (ADR 48). */
+
+/* Analyses the compiled script at the top of the stack, and leaves it there. Raises no Lua errors.
+ * SCRIPT_REACH_ANY means that there is no proof. */
+enum script_reach reach_analyse(lua_State *L);
 
 #endif

@@ -5,7 +5,7 @@
  * The last period stays for a peer that loses its unsynced writes, or that lags behind a third
  * node. A wrong decision costs no data: a peer that the backlog does not reach gets a state sync.
  */
-#include "backlog_expiry.h"
+#include "worker-local.h"
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/crdt/backlog.h"

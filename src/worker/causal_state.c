@@ -1,5 +1,5 @@
 /* What the lower layers ask about causal mode; request/loop.c applies the rounds. */
-#include "causal_state.h"
+#include "worker-local.h"
 
 #include "bulkhead/store/gate.h"
 

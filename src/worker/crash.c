@@ -5,8 +5,7 @@
 
 #include "bulkhead/command/fingerprint.h"
 #include "bulkhead/command/transaction.h"
-#include "crash.h"
-#include "worker.h"
+#include "worker-local.h"
 
 static const struct worker *watched;
 

@@ -2,7 +2,7 @@
  * closes its descriptors only afterwards. With two descriptor tables, one of them closes early:
  * either the control socket or this pipe.
  */
-#include "exit_pipe.h"
+#include "worker-local.h"
 
 #include <poll.h>
 #include <unistd.h>

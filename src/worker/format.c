@@ -1,5 +1,5 @@
 /* Empties the shard. */
-#include "format.h"
+#include "worker-local.h"
 
 #include <string.h>
 
@@ -9,7 +9,6 @@
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/keyspace.h"
 #include "bulkhead/store/tx.h"
-#include "worker.h"
 
 /* In slices, because the kernel takes seconds to free a large arena. */
 static void empty_arena(struct worker *w)

@@ -1,7 +1,7 @@
 /* When a thread ends, the kernel walks its list of robust futexes, and marks each word that holds
  * the thread's id. The thread runs no instruction after that. This list replaces the C library's,
  * which only robust mutexes use, and the worker has none. */
-#include "life.h"
+#include "worker-local.h"
 
 #include <linux/futex.h>
 #include <sys/syscall.h>

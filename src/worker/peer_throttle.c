@@ -3,7 +3,7 @@
  *
  * A node without searches never pauses, and so keeps its copy current. Each pause is bounded,
  * because the channel also carries the commits that a search's own cut may be waiting for. */
-#include "peer_throttle.h"
+#include "worker-local.h"
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/ipc/searchpage.h"

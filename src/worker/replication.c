@@ -23,13 +23,11 @@
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/replicated.h"
 #include "bulkhead/store/tx.h"
-#include "causal_state.h"
-#include "memory/budget.h"
-#include "memory/room.h"
-#include "peer_throttle.h"
-#include "request/ownership.h"
+#include "worker-local.h"
+#include "memory/memory.h"
+#include "request/request.h"
 #include "wal/log-local.h"
-#include "wal/log.h"
+#include "wal/wal.h"
 
 enum {
 	CONVERT_POLL_MS = 10, /* between two reads of the control socket */

@@ -4,7 +4,7 @@
  *
  * Invariant: no transaction runs after the cut, and all shards cut after the same rounds.
  */
-#include "reshard.h"
+#include "worker-local.h"
 
 #include <poll.h>
 #include <unistd.h>
@@ -15,9 +15,7 @@
 #include "bulkhead/log/checkpoint.h"
 #include "bulkhead/log/reshard_stream.h"
 #include "bulkhead/net/loop.h"
-#include "causal_state.h"
-#include "request/link_set.h"
-#include "request/loop.h"
+#include "request/request.h"
 
 enum {
 	STEP_BYTES = 32 << 10,

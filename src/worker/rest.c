@@ -4,7 +4,7 @@
  * A single client that sends pipelines waits for a wake-up in each of them, and leaves a CPU free
  * while it waits. Only for such a client does the worker poll before it sleeps: beside any other,
  * that would take the CPU from someone who needs it (ADR 49). */
-#include "rest.h"
+#include "worker-local.h"
 
 #include <sched.h>
 
@@ -12,11 +12,9 @@
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/net/spinner.h"
-#include "causal_state.h"
-#include "checkpoint/saver.h"
-#include "request/link_set.h"
-#include "request/loop.h"
-#include "wal/log.h"
+#include "checkpoint/checkpoint.h"
+#include "request/request.h"
+#include "wal/wal.h"
 
 enum { PIPELINE_RECORDS = 4 };
 /* The proxy and the client take their turns before the next pipeline comes. */

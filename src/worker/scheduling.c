@@ -1,7 +1,7 @@
 /* A worker with SCHED_BATCH preempts nobody when it wakes. A proxy gives way within microseconds,
  * but a program that computes keeps the CPU for milliseconds, and a lone request waits that long.
  * The kernel's account of the time in the run queue tells the two apart. */
-#include "scheduling.h"
+#include "worker-local.h"
 
 #include <fcntl.h>
 #include <sched.h>

@@ -2,10 +2,9 @@
 #include <sysexits.h>
 #include <unistd.h>
 
-#include "checkpoint/saver.h"
-#include "stop.h"
-#include "wal/log.h"
-#include "worker.h"
+#include "checkpoint/checkpoint.h"
+#include "worker-local.h"
+#include "wal/wal.h"
 
 /* DONE is the last store to shared memory. */
 static void finish(struct worker *w)

@@ -100,7 +100,7 @@ struct link {
 	uint64_t lost_mark;
 };
 
-/* The requests of the open transaction before the running one: request/run.h. */
+/* The requests of the open transaction before the running one: request/run.c. */
 struct run {
 	bool may_grow; /* the running request was taken from `ahead`, and the next one may be too */
 	unsigned count;
@@ -119,7 +119,7 @@ struct run {
 	} earlier[AHEAD_RECORDS];
 };
 
-/* The group that is being run: crossshard/group.h. */
+/* The group that is being run: crossshard/group.c. */
 struct group {
 	struct link *link; /* NULL: none */
 	uint64_t key;
@@ -156,7 +156,7 @@ struct worker {
 	struct shardpage *page;
 	struct crashpage *crash;
 	const struct clockpage *clock;
-	bool checks_ownership;           /* request/ownership.h */
+	bool checks_ownership;           /* request/ownership.c */
 	const struct gossippage *gossip; /* NULL on a standalone node */
 	const struct searchpage *search_page;
 	struct reply_segment *replies;
@@ -196,7 +196,7 @@ struct worker {
 	unsigned blocked_turns;
 	/* The operation over several shards that is being resumed has crashed a predecessor. */
 	bool is_lost;
-	/* request/placed.h */
+	/* request/placed.c */
 	const struct settings *placed_settings; /* NULL: none */
 	bool follows_placed_reset;              /* while a placed report runs */
 	/* Deaths of proxies that were acknowledged in the running request, and count after it. */

@@ -5,7 +5,7 @@
  * syntax error has an offset; removing the document leaves nothing.
  */
 #include "../unit/search_schema.h"
-#include "text/search.h"
+#include "text/text.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -8,10 +8,7 @@
 #include "../unit/test_base.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/rand.h"
-#include "text/dictionary.h"
-#include "text/positions.h"
-#include "text/postings.h"
-#include "text/search.h"
+#include "text/text.h"
 
 enum { DOCS = 1000, WORDS = 3000, WORD_BYTES = 48, PHRASE_WORDS = 3, TEXT_WORDS = 9 };
 

@@ -1,12 +1,11 @@
 /* Frees a mesh. The gossip process never does, since its mesh lasts until it exits. */
 #include "bulkhead/base/mem.h"
 #include "invariants.h"
-#include "membership/leave.h"
-#include "peer_link.h"
-#include "shard_view.h"
-#include "sync/causal/pending.h"
-#include "sync/definitions.h"
-#include "sync/prefix/segment.h"
+#include "membership/membership.h"
+#include "mesh-local.h"
+#include "sync/causal/causal.h"
+#include "sync/sync.h"
+#include "sync/prefix/prefix.h"
 
 static void free_causal(struct mesh *m)
 {

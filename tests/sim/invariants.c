@@ -2,7 +2,7 @@
  * failure is a bug on this node. Each function returns the first broken rule, or NULL. */
 #include "invariants.h"
 
-#include "membership/members.h"
+#include "membership/membership.h"
 #include "state/causal.h"
 #include "state/lookup.h"
 

@@ -12,8 +12,6 @@
 #include "bulkhead/store/tx.h"
 
 #include "../../src/libexec/archive/archive-local.h"
-#include "../../src/libexec/archive/aws_keys.h"
-#include "../../src/libexec/archive/dropped.h"
 
 #define SESSION "0123456789abcdef"
 #define NEXT_SESSION "fedcba9876543210"

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "../../src/proxy/commands/commands.h"
-#include "../../src/proxy/stats/latency.h"
+#include "../../src/proxy/stats/stats.h"
 #include "bulkhead/base/buf.h"
 #include "bulkhead/info/info.h"
 

@@ -3,9 +3,8 @@
 #include <sys/mman.h>
 
 #include "../../src/proxy/proxy.h"
-#include "../../src/proxy/reply/pending.h"
-#include "../../src/proxy/routing/again.h"
-#include "../../src/proxy/routing/group.h"
+#include "../../src/proxy/reply/reply.h"
+#include "../../src/proxy/routing/routing.h"
 #include "test_base.h"
 
 enum { SHARDS = 4, RING_BYTES = 65536, CLIENTS_MAX = 8 };

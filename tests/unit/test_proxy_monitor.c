@@ -6,8 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../src/proxy/pubsub/monitor.h"
-#include "../../src/proxy/util/redact.h"
+#include "../../src/proxy/pubsub/pubsub.h"
+#include "../../src/proxy/util/util.h"
 #include "bulkhead/base/buf.h"
 
 static struct buf out;

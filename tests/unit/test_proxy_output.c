@@ -7,10 +7,8 @@
 #include <unistd.h>
 
 #include "../../src/proxy/proxy.h"
-#include "../../src/proxy/reply/loan.h"
-#include "../../src/proxy/reply/merge.h"
+#include "../../src/proxy/reply/reply.h"
 #include "../../src/proxy/reply/output.h"
-#include "../../src/proxy/reply/pending.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/rand.h"
 #include "bulkhead/resp/writer.h"

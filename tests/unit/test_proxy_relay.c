@@ -8,7 +8,7 @@
 #include "../../src/proxy/proxy.h"
 #include "../../src/proxy/control/relay.h"
 #include "../../src/proxy/feature_hooks.h"
-#include "../../src/proxy/stats/slowlog.h"
+#include "../../src/proxy/stats/stats.h"
 #include "bulkhead/ipc/procfd.h"
 #include "test_base.h"
 

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../src/proxy/stats/slowlog.h"
+#include "../../src/proxy/stats/stats.h"
 #include "bulkhead/base/buf.h"
 #include "bulkhead/base/rand.h"
 

@@ -3,7 +3,7 @@
 #include <stdbool.h>
 #include <stdlib.h>
 
-#include "../../src/proxy/util/table.h"
+#include "../../src/proxy/util/util.h"
 #include "bulkhead/base/list.h"
 #include "bulkhead/base/rand.h"
 

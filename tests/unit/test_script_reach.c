@@ -1,5 +1,5 @@
 /* Which scripts are proved to stay on the shard of their declared keys. */
-#include "../../src/script/reach.h"
+#include "../../src/script/script-local.h"
 
 #include "test_base.h"
 #include "test_script.h"

@@ -2,7 +2,7 @@
 #include <sys/param.h>
 
 #include "bulkhead/base/hash.h"
-#include "command/request.h"
+#include "command/command.h"
 #include "index/index.h"
 #include "search_host.h"
 

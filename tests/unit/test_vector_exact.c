@@ -1,5 +1,5 @@
 /* Kernels, elements and exact answers of vector indexes, against plain arithmetic. */
-#include "search/vector/element.h"
+#include "search/vector/vector.h"
 #include "vector_model.h"
 
 static void fill(enum vector_type type, void *out, size_t count, double offset, double scale)

@@ -6,12 +6,9 @@
 #include <sys/mman.h>
 #include <sys/socket.h>
 
-#include "../../src/worker/attach.h"
-#include "../../src/worker/crossshard/order.h"
-#include "../../src/worker/request/link_set.h"
-#include "../../src/worker/request/links.h"
-#include "../../src/worker/request/loop.h"
-#include "../../src/worker/successor.h"
+#include "../../src/worker/worker-local.h"
+#include "../../src/worker/crossshard/crossshard.h"
+#include "../../src/worker/request/request.h"
 #include "../../src/worker/worker.h"
 #include "bulkhead/base/io.h"
 #include "bulkhead/ipc/procfd.h"

@@ -1,5 +1,5 @@
 /* When a worker suspends SCHED_BATCH, in simulated time. */
-#include "scheduling.h"
+#include "worker-local.h"
 
 #include <sched.h>
 

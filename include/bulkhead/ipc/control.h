@@ -84,7 +84,7 @@ struct control_segment {
 	uint32_t dead;      /* REQUESTS: that proxy generation is dead, its ring is to be drained */
 	uint64_t void_from; /* with dead: its `intent` when it died */
 };
-/* To a worker, the bell of ROLE_SUPERVISOR is its exit pipe (worker/exit_pipe.h). */
+/* To a worker, the bell of ROLE_SUPERVISOR is its exit pipe (worker/exit_pipe.c). */
 struct control_bell {
 	uint32_t role, index;
 };

@@ -8,7 +8,7 @@
  *                                    starts it with the sockets  →   from PROCFD_FIRST_FREE on
  *                                    TAKEOVER + state file, GO   →   validates the file
  *
- * Only proxies read the file (src/proxy/handover/record.h).
+ * Only proxies read the file (src/proxy/handover/record.c).
  */
 #ifndef BULKHEAD_IPC_HANDOVER_H
 #define BULKHEAD_IPC_HANDOVER_H

@@ -138,7 +138,7 @@ struct proxypage {
 	/* Key of the last multi sent to each shard. */
 	_Alignas(64) _Atomic uint64_t last_multi[BH_SHARDS_MAX];
 	struct sleep_word sleep;
-	/* CLIENT PAUSE as this proxy knows it: its mode (proxy/session/pause.h), and when it ends
+	/* CLIENT PAUSE as this proxy knows it: its mode (proxy/session/pause.c), and when it ends
 	 * by the monotonic clock, 0 when there is none. Workers look only at the end. */
 	_Alignas(64) _Atomic uint64_t pause_until_ms;
 	uint64_t pause_mode;

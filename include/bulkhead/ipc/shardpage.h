@@ -341,7 +341,7 @@ struct round_words {
 	uint64_t is_in_use;        /* the last worker ran in causal mode */
 	struct cut_id cut;         /* the round's shardpage.cut, unless its term is 0 */
 	uint64_t leads;            /* and its shardpage.leads */
-	uint64_t logged;           /* [tx] the last round that is in the WAL as such (crdt/cut.h) */
+	uint64_t logged;           /* [tx] the last round that is in the WAL as such (crdt/cut.c) */
 	uint64_t loggable;         /* eventual mode: the last round that this shard may log so */
 	_Atomic uint64_t is_alone; /* no other shard takes part in the staged round */
 	uint64_t unused;

@@ -3,7 +3,7 @@
 
 #include "bulkhead/base/panic.h"
 #include "exec/exec-local.h"
-#include "exec/handlers.h"
+#include "exec/exec.h"
 
 /* Unlike command_handler(), this links no other handler into the proxy. */
 /* clang-format off */

@@ -8,7 +8,7 @@
  *
  * Only an optimistic transaction delegates, because a failure cannot be reported in its place.
  */
-#include "exec/delegation.h"
+#include "exec/exec.h"
 
 #include "bulkhead/base/hash.h"
 #include "bulkhead/command/run.h"
@@ -16,7 +16,6 @@
 #include "bulkhead/store/replicated.h"
 #include "bulkhead/store/watch_keys.h"
 #include "exec/exec-local.h"
-#include "exec/remote.h"
 
 enum { KEYS_MAX = 16, LENT_BITS = 12 };
 

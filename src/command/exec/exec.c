@@ -17,7 +17,7 @@
 #include "bulkhead/store/replicated.h"
 #include "bulkhead/store/value.h"
 #include "exec/exec-local.h"
-#include "exec/remote.h"
+#include "exec/exec.h"
 #include "types/hash/store/hash.h"
 
 enum {

@@ -1,7 +1,7 @@
 /* From a row to the function that runs it. Only workers refer to this file, so only they link
  * handlers.
  */
-#include "exec/handlers.h"
+#include "exec/exec.h"
 
 #include "bulkhead/base/panic.h"
 #include "exec/exec-local.h"

@@ -24,7 +24,7 @@
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/post_client.h"
 #include "exec/exec-local.h"
-#include "generic/dump.h"
+#include "generic/generic.h"
 
 enum { SEVERAL_DBS = BH_DBS + 1, EXEMPT_BYTES = 16 << 10, TABLE_EXPANSION = 8 };
 

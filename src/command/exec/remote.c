@@ -3,7 +3,7 @@
  *
  * A deferred command has been answered before it runs. If it then fails, an optimistic transaction
  * is retried without deferring such commands, so that the script sees the error in its place. */
-#include "exec/remote.h"
+#include "exec/exec.h"
 
 #include "bulkhead/base/num.h"
 #include "bulkhead/command/run.h"

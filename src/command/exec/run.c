@@ -10,10 +10,9 @@
 #include "bulkhead/command/overtaken.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/tx.h"
-#include "exec/delegation.h"
+#include "exec/exec.h"
 #include "exec/exec-local.h"
-#include "exec/remote.h"
-#include "generic/scope.h"
+#include "generic/generic.h"
 
 enum { KEYS_ON_STACK = 16, DIGEST_BYTES = 20 };
 

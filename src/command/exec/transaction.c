@@ -22,11 +22,8 @@
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/compact.h"
 #include "bulkhead/store/memory.h"
-#include "exec/delegation.h"
+#include "exec/exec.h"
 #include "exec/exec-local.h"
-#include "exec/handlers.h"
-#include "exec/remote.h"
-#include "exec/watch_id.h"
 
 #define NOT_RUN "EXECABORT Transaction discarded because of: "
 

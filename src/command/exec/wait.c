@@ -11,7 +11,7 @@
 #include "bulkhead/base/num.h"
 #include "bulkhead/command/may_pop.h"
 #include "bulkhead/resp/writer.h"
-#include "exec/handlers.h"
+#include "exec/exec.h"
 #include "types/stream/command/stream_args.h"
 #include "types/stream/store/stream.h"
 

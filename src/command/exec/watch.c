@@ -4,10 +4,8 @@
 
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/memory.h"
-#include "bulkhead/store/watch.h"
 #include "exec/exec-local.h"
-#include "exec/handlers.h"
-#include "exec/watch_id.h"
+#include "exec/exec.h"
 
 bool watch_read_id(struct exec *x, struct watcher_id *ret)
 {

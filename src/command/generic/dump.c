@@ -11,10 +11,8 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/rdb/rdb.h"
 #include "bulkhead/resp/writer.h"
-#include "exec/exec-local.h"
-#include "exec/handlers.h"
-#include "generic/unwritten.h"
-#include "generic/dump.h"
+#include "exec/exec.h"
+#include "generic/generic.h"
 
 enum {
 	FOOTER_VERSION_BYTES = 2,

@@ -2,7 +2,7 @@
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/unchanged.h"
 #include "exec/exec-local.h"
-#include "exec/handlers.h"
+#include "exec/exec.h"
 
 enum expire_condition {
 	EXPIRE_NX = 1, /* only if it has no expiry */

@@ -2,10 +2,9 @@
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/resp/writer.h"
-#include "exec/exec-local.h"
-#include "exec/handlers.h"
-#include "generic/scope.h"
-#include "util/pattern.h"
+#include "exec/exec.h"
+#include "generic/generic.h"
+#include "util/util.h"
 
 enum { RANDOMKEY_TRIES = 100 }; /* as Redis, when nearly all keys have expired */
 

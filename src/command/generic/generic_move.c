@@ -6,9 +6,8 @@
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/replicated.h"
 #include "bulkhead/store/value.h"
-#include "exec/exec-local.h"
-#include "exec/handlers.h"
-#include "generic/unwritten.h"
+#include "exec/exec.h"
+#include "generic/generic.h"
 
 /* Elements looked at to estimate what a copy takes. */
 enum { COPY_SAMPLES = 5 };

@@ -6,10 +6,8 @@
 
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/watch.h"
-#include "exec/exec-local.h"
-#include "exec/handlers.h"
-#include "exec/watch_id.h"
-#include "generic/dump.h"
+#include "exec/exec.h"
+#include "generic/generic.h"
 
 void run_shard_migrate_look(struct exec *x)
 {

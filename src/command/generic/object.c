@@ -6,7 +6,7 @@
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/value.h"
 #include "exec/exec-local.h"
-#include "exec/handlers.h"
+#include "exec/exec.h"
 #include "types/list/store/list.h"
 
 #define POLICY_HINT \

@@ -1,6 +1,6 @@
 /* SCAN: the partitions in order, and so the shards one after the other.
  *
- * The proxy sends the command to the shard that owns the cursor's partition (scan_cursor.h), or to
+ * The proxy sends the command to the shard that owns the cursor's partition (generic.h), or to
  * a later one if the shards in between are empty. Most calls use up their COUNT there. A call that
  * reaches the end of the shard first is retried as a cross-shard command, whose coordinator reads
  * the other shards' tables. That happens at most once per shard in a whole iteration.
@@ -11,11 +11,9 @@
 #include "bulkhead/command/arg.h"
 #include "bulkhead/command/scan.h"
 #include "bulkhead/resp/writer.h"
-#include "exec/exec-local.h"
-#include "exec/handlers.h"
-#include "generic/scan_cursor.h"
-#include "generic/scope.h"
-#include "util/pattern.h"
+#include "exec/exec.h"
+#include "generic/generic.h"
+#include "util/util.h"
 
 enum {
 	COUNT_DEFAULT = 10,

@@ -1,10 +1,9 @@
 /* Listing keys in cluster mode: by partition, and by slot. */
-#include "generic/scope.h"
+#include "generic/generic.h"
 
 #include "bulkhead/command/queries.h"
 #include "bulkhead/resp/writer.h"
-#include "exec/exec-local.h"
-#include "exec/handlers.h"
+#include "exec/exec.h"
 
 enum { SLOT_LAST = 16383 };
 

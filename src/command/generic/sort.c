@@ -6,7 +6,7 @@
  * values that patterns name has been found. So the key that is sorted, or one that a pattern names,
  * may be the one that is stored.
  */
-#include "generic/sort.h"
+#include "generic/generic.h"
 
 #include <errno.h>
 #include <math.h>
@@ -14,13 +14,12 @@
 #include <string.h>
 
 #include "bulkhead/base/mem.h"
-#include "bulkhead/base/num.h"
 #include "bulkhead/resp/writer.h"
-#include "exec/handlers.h"
+#include "exec/exec.h"
 #include "types/list/store/mutate_list.h"
 #include "types/set/store/set.h"
 #include "types/zset/store/zset.h"
-#include "util/kept_text.h"
+#include "util/util.h"
 
 /* Longest text that is looked at as a number. */
 enum { NUMBER_TEXT_MAX = 4096, REPLY_ELEMENT_MAX = 32 };

@@ -1,5 +1,5 @@
 /* From SORT's patterns to values. */
-#include "generic/sort.h"
+#include "generic/generic.h"
 
 #include <string.h>
 

@@ -11,8 +11,8 @@
 #include "bulkhead/store/post_client.h"
 #include "bulkhead/store/replicated.h"
 #include "exec/exec-local.h"
-#include "exec/handlers.h"
-#include "util/pattern.h"
+#include "exec/exec.h"
+#include "util/util.h"
 
 enum {
 	LONG_MESSAGE_BYTES = 16 << 10, /* from here on memory is asked for first */

@@ -11,7 +11,7 @@
 #include "bulkhead/store/post.h"
 #include "bulkhead/store/tracking.h"
 #include "exec/exec-local.h"
-#include "exec/handlers.h"
+#include "exec/exec.h"
 
 enum {
 	LONG_MESSAGE_BYTES = 16 << 10,

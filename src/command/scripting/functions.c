@@ -8,12 +8,10 @@
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/catalog.h"
 #include "bulkhead/store/replicated.h"
-#include "bulkhead/store/scripts.h"
 #include "exec/exec-local.h"
-#include "exec/handlers.h"
-#include "scripting/library_versions.h"
-#include "scripting/script_local.h"
-#include "util/pattern.h"
+#include "exec/exec.h"
+#include "scripting/scripting.h"
+#include "util/util.h"
 
 enum { DUMP_LIBRARY = 0xf5, FOOTER_VERSION_BYTES = 2, FOOTER_BYTES = 10 };
 

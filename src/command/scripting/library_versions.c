@@ -10,11 +10,10 @@
  * Invariant: a version is at least that of the last flush of its kind. That of an index or
  * alias is above those of the flush marks that the shard had.
  */
-#include "scripting/library_versions.h"
+#include "scripting/scripting.h"
 
 #include <sys/param.h>
 
-#include "bulkhead/command/script_store.h"
 #include "bulkhead/store/catalog.h"
 #include "bulkhead/store/replicated.h"
 

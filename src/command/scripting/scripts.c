@@ -4,10 +4,9 @@
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/memory.h"
-#include "bulkhead/store/scripts.h"
 #include "exec/exec-local.h"
-#include "exec/handlers.h"
-#include "scripting/script_local.h"
+#include "exec/exec.h"
+#include "scripting/scripting.h"
 
 /* Proxies take no text for known any more: some were removed, or may be. */
 static void scripts_have_changed(struct exec *x)

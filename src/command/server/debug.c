@@ -9,7 +9,7 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/resp/writer.h"
 #include "exec/exec-local.h"
-#include "exec/handlers.h"
+#include "exec/exec.h"
 
 enum { NUMBER_TEXT_MAX = 64 };
 

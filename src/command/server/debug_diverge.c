@@ -2,7 +2,7 @@
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/replicated.h"
 #include "exec/exec-local.h"
-#include "exec/handlers.h"
+#include "exec/exec.h"
 
 void run_debug_diverge(struct exec *x)
 {

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "bulkhead/resp/writer.h"
-#include "exec/handlers.h"
+#include "exec/exec.h"
 
 void run_shard_resetstat(struct exec *x)
 {

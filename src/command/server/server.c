@@ -11,9 +11,9 @@
 #include "bulkhead/store/tracking.h"
 #include "bulkhead/store/tx.h"
 #include "exec/exec-local.h"
-#include "exec/handlers.h"
-#include "generic/scope.h"
-#include "scripting/script_local.h"
+#include "exec/exec.h"
+#include "generic/generic.h"
+#include "scripting/scripting.h"
 
 /* SYNC and ASYNC do the same here: the keys are gone at once and for everybody, and their memory
  * is freed in small steps, whatever the client asked for. */

@@ -4,10 +4,9 @@
 #include <string.h>
 
 #include "bulkhead/base/num.h"
-#include "bulkhead/command/table.h"
 #include "bulkhead/store/keyspace.h"
-#include "generic/scan_cursor.h"
-#include "table/finders.h"
+#include "generic/generic.h"
+#include "table/table.h"
 
 static void put(struct key_ref *out, uint32_t max, uint32_t n, uint32_t index, uint32_t flags)
 {

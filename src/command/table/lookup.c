@@ -8,8 +8,7 @@
 #include <string.h>
 
 #include "bulkhead/base/panic.h"
-#include "bulkhead/command/table.h"
-#include "table/renames.h"
+#include "table/table.h"
 
 enum {
 	WORD_BYTES = 8,

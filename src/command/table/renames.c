@@ -1,6 +1,6 @@
 /* The setting rename-command: which commands have lost their name, and what they are called now.
  * Each process has its own copy, which is set once before the first lookup. */
-#include "table/renames.h"
+#include "table/table.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,7 +1,6 @@
 /* The rows of table.def as data. */
-#include "bulkhead/command/table.h"
 
-#include "table/finders.h"
+#include "table/table.h"
 
 /* What follows the '|' of a subcommand's name; the compiler computes it. */
 #define LAST_PART(name) \

@@ -1,13 +1,12 @@
 /* The walk of SSCAN, HSCAN and ZSCAN. */
-#include "util/collection_scan.h"
+#include "util/util.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/memory.h"
-#include "generic/scan_cursor.h"
-#include "util/pattern.h"
+#include "generic/generic.h"
 
 enum {
 	COUNT_DEFAULT = 10,

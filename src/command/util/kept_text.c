@@ -1,5 +1,5 @@
 /* Copies of texts, many in a block. */
-#include "util/kept_text.h"
+#include "util/util.h"
 
 #include <string.h>
 #include <sys/param.h>
@@ -8,7 +8,7 @@
 #include "bulkhead/base/num.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/memory.h"
-#include "exec/handlers.h"
+#include "exec/exec.h"
 
 enum { BLOCK_BYTES = 1536 };
 

@@ -7,13 +7,9 @@
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/crdt/audit.h"
-#include "audit/replace.h"
-#include "merge/digest_key.h"
 #include "merge/merge.h"
-#include "object/digest.h"
-#include "object/dirty.h"
-#include "object/key.h"
-#include "plain/effects.h"
+#include "object/object-local.h"
+#include "plain/plain.h"
 #include "replica-local.h"
 
 #ifdef BH_TINY_SLABS

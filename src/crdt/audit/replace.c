@@ -3,19 +3,15 @@
  * Invariant: the new state keeps its dots and makes no delta, so the writes that are still on their
  * way merge into it as they do on the other nodes.
  */
-#include "audit/replace.h"
+#include "audit/audit.h"
 
 #include <inttypes.h>
 
 #include "bulkhead/base/num.h"
 #include "bulkhead/store/tx.h"
-#include "merge/digest_key.h"
 #include "merge/merge.h"
-#include "merge/transact.h"
-#include "object/digest.h"
-#include "object/key.h"
-#include "object/object.h"
-#include "plain/effects.h"
+#include "object/object-local.h"
+#include "plain/plain.h"
 #include "replica-local.h"
 
 #define SAVED_FOR_MS (7 * 24 * 3600 * 1000ull)

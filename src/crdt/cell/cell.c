@@ -6,7 +6,7 @@
 #include "cell/cell.h"
 
 #include "bulkhead/base/fault.h"
-#include "object/scratch.h"
+#include "object/object-local.h"
 
 struct cell cell_make(struct replica *r)
 {

@@ -9,7 +9,7 @@
  *           write to its collection saw it, and counts only if there is no other.
  *   PART    one node's running total of increments, and how much of it a SET or DEL has reset.
  *           Both only grow. Other nodes reset a part, and normally its owner removes it. If a flush
- *           does, or a node that has stopped waiting for the owner (object/retention.h), increments
+ *           does, or a node that has stopped waiting for the owner (object/retention.c), increments
  *           that still arrive for it are lost. It carries the TTL that its last increment saw,
  *           which counts if a concurrent DEL has removed all others.
  *
@@ -46,7 +46,7 @@ struct item {
 	bool is_weak; /* of a TTL; since version 3 */
 	uint64_t dot;
 	/* Of a part: the result of its last increment, where the sum of all parts would round
-	 * differently; valid while the cell has the same fingerprint (counter.h). */
+	 * differently; valid while the cell has the same fingerprint (counter.c). */
 	struct slice value;
 	struct slice witnesses; /* of a string that was changed in place; patch.h */
 	union {

@@ -1,7 +1,7 @@
-/* The digest of a cell's dots, TTLs and counter parts (object/digest.h). */
-#include "cell/cell_digest.h"
+/* The digest of a cell's dots, TTLs and counter parts (object/digest.c). */
+#include "cell/cell-local.h"
 
-#include "object/digest.h"
+#include "object/object-local.h"
 
 static uint64_t digest_tally(uint64_t hash, const struct tally *t)
 {

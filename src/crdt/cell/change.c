@@ -2,13 +2,11 @@
  *
  * Invariant: a change removes only items that its origin had seen.
  */
-#include "cell/change.h"
+#include "cell/cell-local.h"
 
 #include "bulkhead/base/panic.h"
 #include "bulkhead/base/settings.h"
-#include "cell/cell.h"
-#include "cell/counter.h"
-#include "object/retention.h"
+#include "object/object-local.h"
 #include "object/stamps.h"
 #include "replica-local.h"
 

@@ -2,10 +2,9 @@
  *
  * Invariant: they reach the shardpage only if it commits.
  */
-#include "cell/conflicts.h"
+#include "cell/cell-local.h"
 
-#include "cell/cell.h"
-#include "object/key.h"
+#include "object/object-local.h"
 #include "object/stamps.h"
 #include "replica-local.h"
 

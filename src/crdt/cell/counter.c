@@ -1,16 +1,14 @@
-/* Counters in a cell; counter.h has the arithmetic.
+/* Counters in a cell; counter.c has the arithmetic.
  *
  * Invariant: nodes with the same items read the same number, bit for bit.
  */
-#include "cell/counter.h"
+#include "cell/cell-local.h"
 
 #include <float.h>
 #include <math.h>
 
 #include "bulkhead/base/num.h"
-#include "cell/cell.h"
-#include "object/retention.h"
-#include "object/scratch.h"
+#include "object/object-local.h"
 #include "replica-local.h"
 
 static uint64_t mix(uint64_t hash, uint64_t word)

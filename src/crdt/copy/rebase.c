@@ -5,19 +5,16 @@
  *
  * Invariant: the walk moves only while `reached` includes the partition's vector.
  */
-#include "copy/rebase.h"
+#include "copy/copy.h"
 
 #include "bulkhead/base/fault.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/crdt/backlog.h"
 #include "merge/merge.h"
-#include "merge/settle.h"
-#include "merge/transact.h"
-#include "object/key.h"
+#include "object/object-local.h"
 #include "object/recent.h"
-#include "object/scratch.h"
 #include "object/size.h"
-#include "registry.h"
+#include "crdt-local.h"
 
 void rebase_init(struct replica *r, struct rebase *b, unsigned partition,
 		 const struct vector *theirs)

@@ -5,7 +5,7 @@
  * Invariant: clients and peers see nothing of a copy before the one transaction that adopts it with
  * its vector. By then it has every write that the partition had, unless it is to replace that.
  */
-#include "copy/receiver.h"
+#include "copy/copy.h"
 
 #include "bulkhead/base/fault.h"
 #include "bulkhead/base/mem.h"
@@ -13,21 +13,14 @@
 #include "bulkhead/base/scratch.h"
 #include "bulkhead/base/spill.h"
 #include "bulkhead/crdt/backlog.h"
-#include "bulkhead/crdt/copy.h"
 #include "bulkhead/log/buffer.h"
 #include "bulkhead/log/checkpoint.h"
 #include "bulkhead/store/memory.h"
-#include "copy/rebase.h"
-#include "copy/source.h"
-#include "diff/apply.h"
-#include "diff/compare.h"
-#include "merge/drop.h"
+#include "diff/diff.h"
 #include "merge/merge.h"
-#include "merge/staged.h"
-#include "merge/transact.h"
-#include "object/dirty.h"
+#include "object/object-local.h"
 #include "object/size.h"
-#include "plain/form.h"
+#include "plain/plain.h"
 
 struct receiver {
 	unsigned partition;

@@ -4,12 +4,11 @@
  * Invariant: `bytes` holds the stream from `begin` on, and `begin` is not above any offset that the
  * receiver has acknowledged. A last piece is as of the moment at which it is made.
  */
-#include "copy/source.h"
+#include "copy/copy.h"
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/base/scratch.h"
-#include "bulkhead/crdt/copy.h"
 #include "bulkhead/log/checkpoint.h"
 #include "object/size.h"
 

@@ -9,13 +9,10 @@
  * Invariant: the states of an answer are as of its vector. Each unit that was written since the
  * last answer is among them, or among the deferred or postponed tasks.
  */
-#include "diff/answer.h"
+#include "diff/diff.h"
 
-#include "bulkhead/crdt/diff.h"
 #include "diff/unit.h"
-#include "diff/written.h"
-#include "object/key.h"
-#include "object/scratch.h"
+#include "object/object-local.h"
 #include "object/size.h"
 
 /* Of an answer, in pieces. Recent writes have their own share, so that the walks still advance. */

@@ -8,16 +8,12 @@
  * merged. The pass that only removes finds those of a spooled diff. That pass may apply void
  * states, since what the source has removed stays removed.
  */
-#include "diff/apply.h"
+#include "diff/diff.h"
 
-#include "diff/compare.h"
-#include "diff/unfinished.h"
 #include "diff/unit.h"
-#include "diff/whole.h"
 #include "merge/merge.h"
-#include "merge/transact.h"
-#include "object/dirty.h"
-#include "plain/form.h"
+#include "object/object-local.h"
+#include "plain/plain.h"
 
 /* Any other state replaces what it removes, and Redis replicas must not see the key in between.
  * But the old and the new value of a large member may not fit side by side. */

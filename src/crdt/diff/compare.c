@@ -17,7 +17,7 @@
  *   from the start (has_gained()). Both fetch the unit again. An object that was replaced, and is
  *   too large to be sent whole, is compared from the start instead (TASK_RESTART).
  */
-#include "diff/compare.h"
+#include "diff/diff.h"
 
 #include <sys/param.h>
 
@@ -26,12 +26,8 @@
 #include "bulkhead/base/spill.h"
 #include "bulkhead/store/memory.h"
 #include "diff/unit.h"
-#include "diff/whole.h"
-#include "diff/written.h"
-#include "merge/drop.h"
 #include "merge/merge.h"
-#include "merge/transact.h"
-#include "object/scratch.h"
+#include "object/object-local.h"
 #include "object/size.h"
 
 enum {

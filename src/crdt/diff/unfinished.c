@@ -3,11 +3,10 @@
  *
  * Invariant: between requests, the gate has GATE_MERGING exactly while a partition has a mark.
  */
-#include "diff/unfinished.h"
+#include "diff/diff.h"
 
 #include "bulkhead/store/gate.h"
-#include "object/key.h"
-#include "object/scratch.h"
+#include "object/object-local.h"
 
 #define MARK_DB hidden_db(STAGED_DB, HIDDEN_DERIVED)
 

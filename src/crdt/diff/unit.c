@@ -7,13 +7,10 @@
 #include "bulkhead/base/hash.h"
 #include "bulkhead/store/notify.h"
 #include "bulkhead/store/value.h"
-#include "collection.h"
-#include "merge/settle.h"
-#include "object/digest.h"
-#include "object/key.h"
-#include "object/scratch.h"
+#include "crdt-local.h"
+#include "merge/merge.h"
+#include "object/object-local.h"
 #include "object/size.h"
-#include "registry.h"
 
 enum {
 	TASK_WORK = 512, /* a look-up costs as much as copying so many bytes */

@@ -11,14 +11,11 @@
  * Invariant: neither the partition's vector nor the goal of its mark covers a write that it lacks.
  * If the file is lost, the node therefore cannot tell a peer that such a write was removed.
  */
-#include "diff/whole.h"
+#include "diff/diff.h"
 
 #include "bulkhead/base/scratch.h"
 #include "bulkhead/log/checkpoint.h"
-#include "diff/unfinished.h"
-#include "merge/drop.h"
 #include "merge/merge.h"
-#include "merge/staged.h"
 
 enum action { DROP, STORE, ADOPT };
 

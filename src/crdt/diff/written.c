@@ -4,16 +4,14 @@
  * that the receiver extends a list at its ends as the clients did. A written object that does not
  * exist at this moment is listed as removed, whichever operation has removed it.
  */
-#include "diff/written.h"
+#include "diff/diff.h"
 
 #include <stdlib.h>
 
 #include "diff/unit.h"
-#include "object/key.h"
-#include "object/op.h"
+#include "object/object-local.h"
 #include "object/recent.h"
-#include "object/scratch.h"
-#include "registry.h"
+#include "crdt-local.h"
 
 struct listing {
 	struct turn turn;

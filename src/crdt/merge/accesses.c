@@ -5,12 +5,10 @@
  *
  * Invariant: merging an access neither writes nor is passed on.
  */
-#include "merge/accesses.h"
+#include "merge/merge.h"
 
 #include "bulkhead/crdt/accesses.h"
 #include "bulkhead/store/mutate.h"
-#include "merge/transact.h"
-#include "object/key.h"
 
 enum {
 	MESSAGE_BYTES = 32 << 10,

@@ -1,12 +1,6 @@
 /* A replica's lookups mostly miss the cache, because no client has used their keys. Looking up the
  * keys of many deltas together lets those misses overlap. Nothing is kept or changed. */
-#include "merge/ahead.h"
-
-#include "bulkhead/crdt/channel.h"
-#include "bulkhead/crdt/delta.h"
-#include "object/key.h"
-#include "object/op.h"
-#include "replica-local.h"
+#include "merge/merge.h"
 
 enum { KEYS_MAX = PREFETCH_MAX / 2, ITEMS_MAX = KEYS_MAX };
 

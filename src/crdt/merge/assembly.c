@@ -6,11 +6,10 @@
  *
  * Invariant: an assembly holds a prefix of its delta.
  */
-#include "merge/assembly.h"
+#include "merge/merge.h"
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/store/memory.h"
-#include "merge/merge.h"
 
 enum { ASSEMBLIES_MAX = 16 * BH_PARTITIONS };
 

@@ -1,10 +1,5 @@
-/* The digest of a whole key (object/digest.h), in bounded steps over its objects. */
-#include "merge/digest_key.h"
-
-#include "object/digest.h"
-#include "object/key.h"
-#include "object/scratch.h"
-#include "replica-local.h"
+/* The digest of a whole key (object/digest.c), in bounded steps over its objects. */
+#include "merge/merge.h"
 
 void digest_begin(struct replica *r, unsigned db, const struct key *k, struct digest *ret)
 {

@@ -1,13 +1,11 @@
 /* Invariant: outside strong mode, a copy replaces a partition only if each write that it lacks is
  * one that gossip has seen saved. Later writes of this node belong to a new epoch.
  */
-#include "merge/drop.h"
+#include "merge/merge.h"
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/store/tracking.h"
-#include "merge/record.h"
-#include "object/dirty.h"
 
 struct drop_permit {
 	struct vector saved, history;

@@ -1,7 +1,6 @@
-#include "merge/events.h"
+#include "merge/merge.h"
 
 #include "bulkhead/store/notify.h"
-#include "object/key.h"
 
 void event_raise(struct last_event *last, const struct object *o, size_t mark)
 {

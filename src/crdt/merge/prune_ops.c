@@ -8,15 +8,12 @@
  * Invariant: peers get the operations that the transaction would have recorded without the writes
  * that are dropped, and this node is in the state that it would have reached.
  */
-#include "merge/prune_ops.h"
+#include "merge/merge.h"
 
 #include "bulkhead/base/list.h"
 #include "bulkhead/effect/effect.h"
 #include "bulkhead/store/prune.h"
-#include "cell/change.h"
-#include "object/key.h"
-#include "object/op.h"
-#include "replica-local.h"
+#include "cell/cell-local.h"
 
 enum { OTHER_CORE_TYPES = ((1 << CORE_TYPES) - 1) & ~(1 << TYPE_STRING) };
 

@@ -4,7 +4,7 @@
  *
  * Invariant: a write, its metadata, its vector and its backlog record commit atomically.
  */
-#include "merge/record.h"
+#include "merge/merge.h"
 
 #include <stdlib.h>
 #include <sys/param.h>
@@ -15,20 +15,10 @@
 #include "bulkhead/store/catalog.h"
 #include "bulkhead/store/gate.h"
 #include "bulkhead/store/memory.h"
-#include "merge/accesses.h"
-#include "merge/prune_ops.h"
-#include "merge/reference.h"
-#include "object/dirty.h"
-#include "object/key.h"
-#include "object/object.h"
-#include "object/op.h"
-#include "object/scratch.h"
 #include "object/stamps.h"
 #include "object/subscribers.h"
-#include "plain/effects.h"
-#include "plain/form.h"
-#include "registry.h"
-#include "replica-local.h"
+#include "plain/plain.h"
+#include "crdt-local.h"
 #include "types/stream/crdt/stream_object.h"
 #include "types/string/crdt/string_cell.h"
 

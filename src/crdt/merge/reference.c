@@ -13,15 +13,12 @@
  * Invariant: a reference is applied only if the key has exactly the writes that it had on the
  * origin.
  */
-#include "merge/reference.h"
+#include "merge/merge.h"
 
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/notify.h"
-#include "object/key.h"
-#include "object/op.h"
 #include "object/recent.h"
-#include "object/scratch.h"
-#include "registry.h"
+#include "crdt-local.h"
 #include "types/hash/store/hash.h"
 #include "types/zset/store/mutate_zset.h"
 #include "types/zset/store/range.h"

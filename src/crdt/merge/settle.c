@@ -2,16 +2,11 @@
  *
  * Invariant: of a key's values, the one latest in enum value_type is visible and has the key's TTL.
  */
-#include "merge/settle.h"
+#include "merge/merge.h"
 
 #include "bulkhead/store/notify.h"
-#include "cell/conflicts.h"
-#include "collection.h"
-#include "object/key.h"
-#include "object/object.h"
-#include "object/op.h"
-#include "registry.h"
-#include "replica-local.h"
+#include "cell/cell-local.h"
+#include "crdt-local.h"
 #include "types/string/crdt/string_cell.h"
 
 /* Moves a value between its visible and its shadow database; its dots stay. */

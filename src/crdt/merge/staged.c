@@ -1,8 +1,7 @@
 /* Invariant: an effect from a peer changes nothing outside the partition's staged databases. */
-#include "merge/staged.h"
+#include "merge/merge.h"
 
 #include "bulkhead/effect/effect.h"
-#include "object/key.h"
 #include "object/stamps.h"
 
 void staged_flush(struct shard *sh, unsigned partition, unsigned flushed)

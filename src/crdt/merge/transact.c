@@ -2,11 +2,9 @@
  *
  * Invariant: a refusal rolls everything back, and only committed conflicts are published.
  */
-#include "merge/transact.h"
+#include "merge/merge.h"
 
-#include "cell/conflicts.h"
-#include "object/scratch.h"
-#include "replica-local.h"
+#include "cell/cell-local.h"
 
 struct transaction {
 	struct replica *r;

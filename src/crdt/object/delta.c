@@ -5,7 +5,7 @@
 #include "bulkhead/crdt/delta.h"
 
 #include "bulkhead/store/tx.h"
-#include "object/op.h"
+#include "object/object-local.h"
 
 _Static_assert(BH_PARTITIONS == 256 && VECTOR_SPANS_MAX == 255, "any byte is a valid number");
 

@@ -1,5 +1,5 @@
 /* Adds terms to a digest. */
-#include "object/digest.h"
+#include "object/object-local.h"
 
 #include "bulkhead/base/hash.h"
 

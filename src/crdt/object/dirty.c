@@ -3,12 +3,10 @@
  * Invariant: a key that is written during an audit lies in a dirty bucket, or the audit is
  * cancelled.
  */
-#include "object/dirty.h"
+#include "object/object-local.h"
 
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/mem.h"
-#include "bulkhead/crdt/audit.h"
-#include "object/digest.h"
 #include "replica-local.h"
 
 uint64_t audit_name_hash(const struct audit *a, unsigned db, const struct key *k)

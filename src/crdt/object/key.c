@@ -2,13 +2,12 @@
  *
  * Invariant: a key has at most one object of each type.
  */
-#include "object/key.h"
+#include "object/object-local.h"
 
 #include "bulkhead/base/hash.h"
 #include "bulkhead/effect/effect.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/fold.h"
-#include "object/op.h"
 #include "replica-local.h"
 
 _Static_assert(HIDDEN_DERIVED <= 32, "a set of hidden tables is an unsigned");

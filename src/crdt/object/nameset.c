@@ -1,8 +1,7 @@
 /* Open addressing; a slot holds the index of a name plus one. */
-#include "object/nameset.h"
+#include "object/object-local.h"
 
 #include "bulkhead/base/hash.h"
-#include "object/scratch.h"
 
 struct nameset nameset_make(struct replica *r)
 {

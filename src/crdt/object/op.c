@@ -1,13 +1,12 @@
-/* Appends operations to sh->recording.ops; the format is in op.h.
+/* Appends operations to sh->recording.ops; the format is in op.c.
  *
  * Invariant: a partition with an operation has room for this node's span, since a commit must not
  * allocate.
  */
-#include "object/op.h"
+#include "object/object-local.h"
 
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/value.h"
-#include "object/dirty.h"
 #include "replica-local.h"
 
 enum { CORE_BITS = (1 << CORE_TYPES) - 1 };

@@ -7,8 +7,7 @@
 
 #include "bulkhead/crdt/backlog.h"
 #include "bulkhead/store/memory.h"
-#include "object/op.h"
-#include "object/scratch.h"
+#include "object/object-local.h"
 #include "types/zset/store/zset.h"
 
 enum { NEAREST_BYTES = 16 << 10, SEARCH_BYTES_MAX = 8 << 20, READ_BYTES = 64 << 10 };

@@ -1,8 +1,8 @@
-/* Decides when history is dropped; retention.h has the states.
+/* Decides when history is dropped; retention.c has the states.
  *
  * Invariant: what a peer of protocol version 2 could not merge is dropped only in version 3.
  */
-#include "object/retention.h"
+#include "object/object-local.h"
 
 #include "bulkhead/base/fault.h"
 #include "bulkhead/base/num.h"

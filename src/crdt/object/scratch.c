@@ -1,7 +1,7 @@
 /* A stack of reusable buffers. The replica owns them, so a mutator that leaves by longjmp() leaks
  * none.
  */
-#include "object/scratch.h"
+#include "object/object-local.h"
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/scratch.h"

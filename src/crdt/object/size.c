@@ -2,8 +2,7 @@
 
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/value.h"
-#include "object/key.h"
-#include "object/object.h"
+#include "object/object-local.h"
 
 /* One message can flush every partition, so the limit for a removal is the lower one. */
 enum { KEY_BYTES = 128, SAMPLES = 8, STATE_PIECES = 2, REMOVALS_PER_PIECE = 16 };

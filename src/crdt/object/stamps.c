@@ -12,7 +12,7 @@
 
 #include "bulkhead/crdt/term.h"
 #include "bulkhead/store/replicated.h"
-#include "object/retention.h"
+#include "object/object-local.h"
 #include "replica-local.h"
 
 enum { LOST_TAIL_MS = 5000 }; /* several times what appendfsync everysec leaves unsynced */

@@ -1,7 +1,7 @@
 #include "object/walk.h"
 
 #include "bulkhead/store/arena.h"
-#include "object/key.h"
+#include "object/object-local.h"
 
 static void list_entry(void *item, void *arg)
 {

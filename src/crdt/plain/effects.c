@@ -3,17 +3,15 @@
  *
  * Invariant: an effect from a peer changes only the visible databases of its delta's partition.
  */
-#include "plain/effects.h"
+#include "plain/plain.h"
 
 #include "bulkhead/effect/effect.h"
 #include "bulkhead/store/notify.h"
 #include "bulkhead/store/tracking.h"
-#include "cell/change.h"
-#include "collection.h"
-#include "merge/events.h"
-#include "object/dirty.h"
-#include "object/key.h"
-#include "object/op.h"
+#include "cell/cell-local.h"
+#include "crdt-local.h"
+#include "merge/merge.h"
+#include "object/object-local.h"
 
 enum { EFFECT_OVERHEAD_MAX = 256 };
 

@@ -2,11 +2,11 @@
  *
  * Invariant: while that is set, each partition is plain or has an empty vector.
  */
-#include "plain/form.h"
+#include "plain/plain.h"
 
 #include "bulkhead/base/panic.h"
-#include "merge/record.h"
-#include "object/dirty.h"
+#include "merge/merge.h"
+#include "object/object-local.h"
 #include "object/stamps.h"
 
 void form_set_plain(struct replica *r, bool is_plain)

@@ -3,15 +3,11 @@
  * So the primary alone converts the values, and the replicas take its copy.
  */
 #include "bulkhead/base/panic.h"
-#include "convert.h"
-#include "merge/record.h"
-#include "merge/transact.h"
-#include "object/dirty.h"
-#include "object/key.h"
-#include "object/scratch.h"
+#include "crdt-local.h"
+#include "merge/merge.h"
+#include "object/object-local.h"
 #include "object/stamps.h"
-#include "plain/form.h"
-#include "plain/shed.h"
+#include "plain/plain.h"
 
 /* Clients wait while a partition changes its form, so they get a turn after so many keys. */
 enum { KEYS_PER_POLL = 8192 };

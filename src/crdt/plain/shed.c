@@ -4,15 +4,14 @@
  * Invariant: with MEMBERSHIP_SHED the shard has no hidden key. Only a large table may still have
  * room for dots, until it is loaded from a checkpoint.
  */
-#include "plain/shed.h"
+#include "plain/plain.h"
 
 #include "bulkhead/store/dots.h"
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/value.h"
-#include "convert.h"
-#include "merge/transact.h"
-#include "object/key.h"
-#include "object/scratch.h"
+#include "crdt-local.h"
+#include "merge/merge.h"
+#include "object/object-local.h"
 #include "object/stamps.h"
 
 enum { STEP_WORK = 256, SAMPLES = 8 };

@@ -37,7 +37,7 @@
 #include "bulkhead/ipc/follower.h"
 #include "client.h"
 #include "import/import_tls.h"
-#include "login.h"
+#include "ctl-local.h"
 #include "losses.h"
 
 enum {
@@ -55,7 +55,7 @@ enum { IMPORT_STRING_KIND = 0 }; /* the RDB type */
 struct import {
 	/* options */
 	bool replaces, flushes, until_synced, accepts_loss;
-	bool selects; /* only the keys of selection.h, and nothing else that the source has */
+	bool selects; /* only the keys of selection.c, and nothing else that the source has */
 	bool is_dry_run;
 	/* Run by bulkheadd (ADR 30): standard input is the connection to the server. */
 	bool is_startup;

@@ -1,4 +1,4 @@
-#include "commands.h"
+#include "ctl-local.h"
 
 #include <inttypes.h>
 #include <poll.h>
@@ -12,8 +12,6 @@
 
 #include "bulkhead/base/clock.h"
 #include "import/import-local.h"
-#include "program.h"
-#include "selection.h"
 
 enum { CLOSE_MS = 60000 };
 

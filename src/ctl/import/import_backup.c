@@ -15,7 +15,7 @@
 #include <unistd.h>
 
 #include "bulkhead/base/mem.h"
-#include "commands.h"
+#include "ctl-local.h"
 
 enum { WAIT_MS = 10 };
 

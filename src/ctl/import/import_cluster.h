@@ -7,7 +7,7 @@
 #include "bulkhead/mesh/table.h"
 #include "bulkhead/store/keyspace.h"
 #include "import/import-local.h"
-#include "members.h"
+#include "ctl-local.h"
 
 enum { RENEW_MS = 1000, ANSWER_MS = 3000 };
 

@@ -14,7 +14,6 @@
  * the server has. Each full sync makes the source fork, so those that lead nowhere are retried
  * after growing pauses, and only a few times.
  */
-#include "import/import-local.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -29,8 +28,7 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/num.h"
 #include "bulkhead/tls/stream.h"
-#include "import/import_history.h"
-#include "import/import_offset.h"
+#include "import/import.h"
 
 enum {
 	TICK_MS = 100,

@@ -1,4 +1,4 @@
-#include "import/import_history.h"
+#include "import/import.h"
 
 #include <stdio.h>
 #include <stdlib.h>

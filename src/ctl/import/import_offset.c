@@ -1,6 +1,6 @@
 /* The import never waits for an answer here: when a master hangs, its replica must still apply what
  * it has received, and be promoted without delay. At most one question is pending. */
-#include "import/import_offset.h"
+#include "import/import.h"
 
 #include <sysexits.h>
 

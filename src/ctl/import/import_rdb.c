@@ -13,7 +13,7 @@
 #include "bulkhead/rdb/file.h"
 #include "bulkhead/rdb/rdb.h"
 #include "bulkhead/resp/writer.h"
-#include "selection.h"
+#include "ctl-local.h"
 
 enum {
 	FOOTER_BYTES = 10,

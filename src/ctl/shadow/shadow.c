@@ -7,7 +7,7 @@
  *   mirror.c   calls -> secondary
  *   judge.c    the two replies -> report.c
  */
-#include "commands.h"
+#include "ctl-local.h"
 
 #include <signal.h>
 #include <stdio.h>

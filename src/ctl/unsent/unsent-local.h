@@ -9,7 +9,7 @@
 
 #include "bulkhead/base/arg.h"
 #include "bulkhead/crdt/wire.h"
-#include "control.h"
+#include "ctl-local.h"
 
 #define WHO "bulkheadctl unsent"
 

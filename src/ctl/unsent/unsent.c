@@ -15,7 +15,7 @@
 #include "bulkhead/ipc/admin.h"
 #include "bulkhead/ipc/unsent.h"
 #include "bulkhead/log/names.h"
-#include "commands.h"
+#include "ctl-local.h"
 #include "unsent/unsent-local.h"
 
 static const char usage[] =

@@ -15,7 +15,6 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/rand.h"
-#include "users.h"
 
 enum {
 	SOON_MS = 200,        /* for files that change at the moment */

@@ -3,7 +3,7 @@
  *
  * The source is chosen once: falling back to another after a failure would change the identity.
  */
-#include "aws_credentials.h"
+#include "archive-local.h"
 
 #include <stdio.h>
 #include <string.h>

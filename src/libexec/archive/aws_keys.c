@@ -1,6 +1,6 @@
 /* The parser does not use inih, which cuts a section's name to 49 bytes and does not report an
  * empty section. Either could select the keys of another profile than the one that was named. */
-#include "aws_keys.h"
+#include "archive-local.h"
 
 #include <ctype.h>
 #include <stdarg.h>

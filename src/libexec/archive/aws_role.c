@@ -1,7 +1,7 @@
 /* The requests are AssumeRoleWithWebIdentity of the STS API 2011-06-15, and the GET of the AWS
  * SDKs' container credential provider. Redirects are not followed, so a token goes only where the
  * environment says. */
-#include "aws_role.h"
+#include "archive-local.h"
 
 #include <ctype.h>
 #include <jansson.h>
@@ -10,8 +10,6 @@
 
 #include "bulkhead/base/lines.h"
 #include "bulkhead/base/panic.h"
-#include "http.h"
-#include "moment.h"
 
 #define IDENTITY_FILE "AWS_WEB_IDENTITY_TOKEN_FILE"
 #define ROLE_ARN "AWS_ROLE_ARN"

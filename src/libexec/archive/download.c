@@ -6,7 +6,7 @@
  * Data is synced before it is recorded as done, and checkpoints are verified at the end whichever
  * attempt fetched them. The first failure stops all threads.
  */
-#include "download.h"
+#include "archive-local.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -23,8 +23,6 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/log/names.h"
-#include "dropped.h"
-#include "progress.h"
 
 enum {
 	RETRY_FIRST_MS = 250,

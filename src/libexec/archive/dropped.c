@@ -6,7 +6,7 @@
  * without a partition counts as absent (manifest.h), so a restore point in an absence is built from
  * a checkpoint before that absence, as far as the archive has one.
  */
-#include "dropped.h"
+#include "archive-local.h"
 
 #include <sys/param.h>
 

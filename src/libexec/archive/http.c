@@ -1,10 +1,9 @@
-#include "http.h"
+#include "archive-local.h"
 
 #include <stdio.h>
 #include <string.h>
 #include <sysexits.h>
 
-#include "aws_keys.h"
 #include "bulkhead/base/panic.h"
 
 enum {

@@ -8,7 +8,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
-#include <limits.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -17,7 +16,6 @@
 #include <unistd.h>
 
 #include "archive-local.h"
-#include "aws_keys.h"
 #include "bulkhead/base/cmdline.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/logfile.h"
@@ -27,7 +25,6 @@
 #include "bulkhead/base/url.h"
 #include "bulkhead/ipc/service.h"
 #include "bulkhead/log/names.h"
-#include "moment.h"
 
 static const char usage[] =
 	"usage: bulkheadctl restore --from ARCHIVE --dir DIR [--to-time TIME] [--history N]\n"

@@ -1,4 +1,4 @@
-#include "moment.h"
+#include "archive-local.h"
 
 #include <ctype.h>
 #include <string.h>

@@ -1,11 +1,10 @@
-#include "object.h"
+#include "archive-local.h"
 
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <zstd.h>
 
-#include "bulkhead/base/buf.h"
 #include "place-local.h"
 
 void name_log(char name[OBJECT_NAME_MAX], const char *session, unsigned shard, uint64_t at)

@@ -1,8 +1,8 @@
-/* The kinds of places; place.h says what each function does. */
+/* The kinds of places; place.c says what each function does. */
 #ifndef BULKHEAD_LIBEXEC_ARCHIVE_PLACE_LOCAL_H
 #define BULKHEAD_LIBEXEC_ARCHIVE_PLACE_LOCAL_H
 
-#include "place.h"
+#include "archive-local.h"
 
 /* No object is longer. */
 enum { OBJECT_BYTES_MAX = 1 << 30 };

@@ -1,6 +1,6 @@
 /* The file has a fixed slot per shard: a head, then one byte per checkpoint piece. Only the same
  * machine reads it again, and one that is not understood only costs the resumption. */
-#include "progress.h"
+#include "archive-local.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -9,7 +9,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "archive-local.h"
 #include "bulkhead/log/names.h"
 
 enum { SLOT_BYTES = 64 << 10, PIECES_AT = 512, PIECES_MAX = SLOT_BYTES - PIECES_AT };

@@ -23,10 +23,7 @@
 #include "bulkhead/log/names.h"
 #include "bulkhead/log/recovery.h"
 #include "bulkhead/mesh/table.h"
-#include "download.h"
-#include "dropped.h"
-#include "stage.h"
-#include "users.h"
+#include "archive-local.h"
 
 static const char *show_time(uint64_t ms, char text[32])
 {

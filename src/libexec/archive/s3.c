@@ -5,21 +5,16 @@
  * elsewhere reading it right before has to do.
  */
 #include <ctype.h>
-#include <curl/curl.h>
 #include <errno.h>
-#include <limits.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sysexits.h>
 
-#include "aws_credentials.h"
-#include "bulkhead/base/buf.h"
+#include "archive-local.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/tls/digest.h"
-#include "http.h"
 #include "place-local.h"
 
 #define DEFAULT_REGION "us-east-1"

@@ -1,4 +1,4 @@
-#include "stage.h"
+#include "archive-local.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,4 +1,4 @@
-#include "tail.h"
+#include "archive-local.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -9,7 +9,7 @@
  * A restore takes the copy of the directory that was in use at its time, and all later ones. The
  * supervisor merges them by the users' versions.
  */
-#include "users.h"
+#include "archive-local.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -42,7 +42,7 @@ static bool lacks_released(struct agent *a, unsigned shard)
 	return load(&log->synced) < a->shard[shard].released;
 }
 
-/* A round is in no request ring, so the escrow cannot stand in for it (crdt/cut.h). */
+/* A round is in no request ring, so the escrow cannot stand in for it (crdt/cut.c). */
 static bool owes_round(const struct agent *a, unsigned shard)
 {
 	const struct shardpage *page = a->shard[shard].page;

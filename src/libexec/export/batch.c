@@ -1,6 +1,6 @@
 /* A part of a split is defined by the whole and the route. Its spool is a cache of that: without
  * disk space, reading the part filters the whole again, which is only slower. */
-#include "batch.h"
+#include "export-local.h"
 
 #include <sys/param.h>
 #include <sysexits.h>

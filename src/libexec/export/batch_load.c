@@ -7,7 +7,7 @@
 #include <sys/param.h>
 #include <sysexits.h>
 
-#include "batch.h"
+#include "export-local.h"
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/effect/effect.h"

@@ -4,7 +4,7 @@
  * The new arenas are mapped at their final addresses. This process can write nothing of the running
  * shards, so its crash costs only the copy.
  */
-#include "builder.h"
+#include "export-local.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -29,7 +29,6 @@
 #include "bulkhead/store/keyspace.h"
 #include "bulkhead/store/tx.h"
 #include "bulkhead/store/upkeep.h"
-#include "export-local.h"
 
 enum { READ_BYTES = 256 << 10, KEEP_BYTES = 1 << 20, FREE_US = 500 };
 enum { POLL_MS = 5, REPORT_MS = 1000 };

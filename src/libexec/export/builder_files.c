@@ -8,11 +8,10 @@
 #include <sysexits.h>
 #include <unistd.h>
 
-#include "builder.h"
+#include "export-local.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/base/thread.h"
 #include "bulkhead/log/names.h"
-#include "export-local.h"
 
 enum { SYNC_BYTES = 2 << 20, CURRENT_BYTES = 2 * SYNC_BYTES }; /* of all files together */
 

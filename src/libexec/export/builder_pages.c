@@ -8,7 +8,7 @@
  */
 #include <sys/param.h>
 
-#include "builder.h"
+#include "export-local.h"
 #include "bulkhead/command/table.h"
 #include "bulkhead/log/file.h"
 #include "bulkhead/log/split.h"

@@ -14,7 +14,6 @@
 #include "bulkhead/store/scripts.h"
 #include "bulkhead/store/tx.h"
 #include "export-local.h"
-#include "temp.h"
 
 /* Address space, of which only what is stored takes memory. A value of little more than
  * ARENA_SMALL_MAX takes six times its size. */

@@ -12,7 +12,6 @@
 #include <sysexits.h>
 #include <unistd.h>
 
-#include "bulkhead/base/buf.h"
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/colocate.h"
 #include "bulkhead/base/io.h"
@@ -24,7 +23,6 @@
 #include "bulkhead/store/keyspace.h"
 #include "bulkhead/store/replicated.h"
 #include "export-local.h"
-#include "temp.h"
 
 enum { STEP_BYTES = 256 << 10, FIRST_FILE = 1 };
 

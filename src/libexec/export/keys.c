@@ -8,7 +8,7 @@
  *
  * A split gives the dominant lineage a part of its own. So every part has fewer lineages than the
  * whole, and a value with most of the data is not copied to a spool. */
-#include "batch.h"
+#include "export-local.h"
 #include "bulkhead/base/hash.h"
 
 struct key_split {

@@ -1,7 +1,7 @@
 /* A union-find structure over the hashes of key names. Only names that a rename has joined to
  * another are stored, in an open-addressing table. The database is ignored, so MOVE and SWAPDB
  * need no entry. A hash collision only puts two keys into one batch. */
-#include "batch.h"
+#include "export-local.h"
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/mem.h"
 

@@ -2,7 +2,7 @@
  * logs (ADR 22). It is started for one file and then ends; ipc/export.h says how.
  *
  *   open the newest checkpoints → [running: READY → order] → open the logs → [stopped: cut them]
- *   → for each shard: load some of its keys, write them, forget them (batch.h)
+ *   → for each shard: load some of its keys, write them, forget them (batch.c)
  *
  * No worker takes part: what it costs is the disk, a processor, and the memory that it was allowed.
  * It never changes a file of the server.
@@ -59,10 +59,7 @@
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/keyspace.h"
 #include "bulkhead/store/vector.h"
-#include "batch.h"
-#include "builder.h"
 #include "export-local.h"
-#include "temp.h"
 
 enum { MARK_BYTES = 40 };
 #define MEMORY_DEFAULT (1ull << 30)

@@ -13,7 +13,7 @@
  * more for each key: a lineage can end in several, in other databases or under other names. */
 #include <stdlib.h>
 
-#include "batch.h"
+#include "export-local.h"
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/num.h"
 #include "bulkhead/base/panic.h"

@@ -6,7 +6,7 @@
 
 #include "bulkhead/base/panic.h"
 #include "bulkhead/log/file.h"
-#include "temp.h"
+#include "export-local.h"
 
 enum {
 	BLOCK_BYTES_MIN = 4 << 10,

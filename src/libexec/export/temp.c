@@ -3,7 +3,7 @@
  *
  * The data directory is preferred if it has ample room, and otherwise the disk with more. A tmpfs
  * is no disk, because its files would take memory that nobody counts. Memory is the last resort. */
-#include "temp.h"
+#include "export-local.h"
 
 #include <fcntl.h>
 #include <limits.h>

@@ -8,7 +8,7 @@
 #include "bulkhead/base/mem_large.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/region.h"
-#include "temp.h"
+#include "export-local.h"
 
 enum {
 	ORDINARY_BYTES = 2 << 20, /* the capacity of the readers' buffers */

@@ -19,7 +19,7 @@
 #include <sys/param.h>
 #include <sysexits.h>
 
-#include "batch.h"
+#include "export-local.h"
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/io.h"
 #include "bulkhead/base/mem.h"
@@ -33,7 +33,6 @@
 #include "bulkhead/store/replicated.h"
 #include "bulkhead/store/tx.h"
 #include "bulkhead/store/upkeep.h"
-#include "export-local.h"
 #include "unsent-local.h"
 
 enum {

@@ -1,9 +1,8 @@
 /* One thread polls one libmicrohttpd daemon per listener, and samples the node between requests. */
-#include "http.h"
+#include "monitor-local.h"
 
 #include <microhttpd.h>
 #include <poll.h>
-#include <stdbool.h>
 #include <sys/socket.h>
 #include <sysexits.h>
 #include <unistd.h>
@@ -13,9 +12,6 @@
 #include "bulkhead/base/settings.h"
 #include "bulkhead/ipc/control.h"
 #include "bulkhead/ipc/monitor.h"
-
-#include "report.h"
-#include "routes.h"
 
 enum {
 	/* Of all listeners. A further connection displaces the oldest; otherwise a probe would wait

@@ -13,8 +13,7 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/sandbox/sandbox.h"
 
-#include "http.h"
-#include "statsd.h"
+#include "monitor-local.h"
 
 static _Noreturn void run_statsd(char **args, bool is_sandboxed)
 {

@@ -1,4 +1,4 @@
-#include "report.h"
+#include "monitor-local.h"
 
 #include <math.h>
 #include <stdint.h>

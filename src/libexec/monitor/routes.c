@@ -1,11 +1,7 @@
-#include "routes.h"
-
-#include <stdbool.h>
+#include "monitor-local.h"
 
 #include "bulkhead/ipc/monitor.h"
 #include "bulkhead/metrics/snapshot.h"
-
-#include "report.h"
 
 #define PLAIN_TEXT "text/plain; charset=utf-8"
 

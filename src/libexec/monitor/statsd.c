@@ -1,6 +1,6 @@
 /* Each round sends gauges as they are, counters as their increase, and histograms as percentiles of
  * the interval. The first round only sets the baseline for the last two. */
-#include "statsd.h"
+#include "monitor-local.h"
 
 #include <ctype.h>
 #include <errno.h>

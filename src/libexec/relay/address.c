@@ -1,4 +1,4 @@
-#include "address.h"
+#include "relay-local.h"
 
 #include <arpa/inet.h>
 

@@ -21,9 +21,7 @@
 #include "bulkhead/net/loop.h"
 #include "bulkhead/sandbox/sandbox.h"
 
-#include "resolver.h"
-#include "target.h"
-#include "tunnel.h"
+#include "relay-local.h"
 
 #define ACCEPT_PAUSE_S 0.1
 

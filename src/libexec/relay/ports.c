@@ -1,4 +1,4 @@
-#include "ports.h"
+#include "relay-local.h"
 
 #include <errno.h>
 #include <stdint.h>

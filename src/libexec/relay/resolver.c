@@ -1,4 +1,4 @@
-#include "resolver.h"
+#include "relay-local.h"
 
 #include <errno.h>
 #include <netdb.h>

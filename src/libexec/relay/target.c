@@ -1,6 +1,6 @@
 /* Invariant: a client that is not local never reaches the primary from a loopback address, which
  * protected mode and `enable-debug-command local` would trust. */
-#include "target.h"
+#include "relay-local.h"
 
 #include <endian.h>
 #include <errno.h>
@@ -10,9 +10,6 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/ipc/relay.h"
-
-#include "ports.h"
-#include "resolver.h"
 
 enum { RESOLVE_EVERY_MS = 1000 };
 

@@ -12,7 +12,7 @@
  * and passes on replies, such as the job that a BRPOP has taken, until the server closes. If the
  * client's socket fails, it discards replies and passes on the requests that have arrived.
  */
-#include "tunnel.h"
+#include "relay-local.h"
 
 #include <errno.h>
 #include <ev.h>
@@ -26,10 +26,6 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/net/linger.h"
 #include "bulkhead/tls/session.h"
-
-#include "ports.h"
-#include "resolver.h"
-#include "target.h"
 
 enum {
 	SLICE_BYTES = 64 << 10,

@@ -1,4 +1,4 @@
-#include "collector.h"
+#include "tracer-local.h"
 
 #include <curl/curl.h>
 #include <jansson.h>

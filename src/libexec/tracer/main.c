@@ -18,8 +18,7 @@
 #include "bulkhead/base/rand.h"
 #include "bulkhead/ipc/monitor.h"
 
-#include "collector.h"
-#include "otlp.h"
+#include "tracer-local.h"
 
 enum {
 	QUEUE_SPANS = 16384,

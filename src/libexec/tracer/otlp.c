@@ -1,6 +1,6 @@
 /* OTLP differs from protobuf's JSON mapping in that IDs are hexadecimal and enums are numbers.
  * 64-bit integers are strings in both. RESP carries no trace context, so each span is a root. */
-#include "otlp.h"
+#include "tracer-local.h"
 
 #include <ctype.h>
 #include <inttypes.h>

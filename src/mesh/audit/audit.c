@@ -11,16 +11,12 @@
  */
 #include "audit/audit.h"
 
-#include "audit/audit_compare.h"
-#include "audit/audit_relay.h"
 #include "bulkhead/base/log.h"
-#include "membership/members.h"
-#include "membership/unawaited.h"
-#include "placement/ownership.h"
+#include "membership/membership.h"
+#include "placement/placement-local.h"
 #include "state/lookup.h"
 #include "util/containers.h"
-#include "util/events.h"
-#include "util/printable.h"
+#include "util/util.h"
 
 #define SCAN_LIMIT_US (3600 * 1000000ull)
 #define TOO_LARGE "it is too large to keep a copy of; write the key again"

@@ -1,5 +1,5 @@
 /* Compares the answers of an audit: first buckets, then the keys of those that differ. */
-#include "audit/audit_compare.h"
+#include "audit/audit.h"
 
 #include <stdlib.h>
 

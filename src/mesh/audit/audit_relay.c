@@ -3,16 +3,14 @@
  *
  * Invariant: each partition has at most one request under way; a newer one replaces it.
  */
-#include "audit/audit_relay.h"
+#include "audit/audit.h"
 
 #include <inttypes.h>
 
-#include "audit/audit.h"
 #include "bulkhead/base/log.h"
 #include "state/lookup.h"
-#include "transport/channel.h"
-#include "util/events.h"
-#include "util/printable.h"
+#include "transport/transport.h"
+#include "util/util.h"
 
 enum { SCAN_PAUSE_US = 4000, WAIT_PAUSE_US = 20 * 1000, NAME_SIZE = 160 };
 

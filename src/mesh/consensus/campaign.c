@@ -7,24 +7,17 @@
  *
  * Invariant: a node campaigns in a term at most once, and leads only with data that is not partial.
  */
-#include "consensus/campaign.h"
+#include "consensus/consensus.h"
 
 #include <inttypes.h>
 
 #include "bulkhead/base/panic.h"
-#include "consensus/election_state.h"
-#include "consensus/source.h"
-#include "consensus/vote_state.h"
-#include "consensus/voters.h"
-#include "membership/members.h"
-#include "membership/reach.h"
-#include "primary/election.h"
-#include "primary/leaders.h"
-#include "primary/priority.h"
+#include "membership/membership.h"
+#include "primary/primary.h"
 #include "state/lookup.h"
-#include "sync/causal/log.h"
-#include "sync/prefix/redo.h"
-#include "util/events.h"
+#include "sync/causal/causal.h"
+#include "sync/prefix/prefix.h"
+#include "util/util.h"
 
 enum {
 	TURN_US = 150 * 1000,      /* that a node leaves to each better candidate */

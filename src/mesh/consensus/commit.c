@@ -7,21 +7,18 @@
  * Invariant: only cuts of the primary's own term are counted, and it has no lease before one of
  * them is committed. The lease ends before any of its grants does.
  */
-#include "consensus/commit.h"
+#include "consensus/consensus.h"
 
 #include <inttypes.h>
 
 #include "bulkhead/base/panic.h"
-#include "consensus/election_state.h"
-#include "consensus/vote_state.h"
-#include "membership/reach.h"
-#include "primary/leaders.h"
+#include "membership/membership.h"
+#include "primary/primary.h"
 #include "state/lookup.h"
-#include "sync/causal/log.h"
-#include "sync/management.h"
-#include "transport/channel.h"
-#include "transport/lanes.h"
-#include "util/events.h"
+#include "sync/causal/causal.h"
+#include "sync/sync.h"
+#include "transport/transport.h"
+#include "util/util.h"
 
 /* The committed index travels with the next cut, or alone after this time. */
 enum { COMMIT_NOTICE_US = 2000 };

@@ -7,17 +7,10 @@
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
-#include "consensus/campaign.h"
-#include "consensus/commit.h"
-#include "consensus/election_state.h"
-#include "consensus/source.h"
-#include "consensus/suspension.h"
-#include "consensus/vote_state.h"
-#include "consensus/voters.h"
-#include "membership/reach.h"
-#include "primary/leaders.h"
-#include "transport/lanes.h"
-#include "util/events.h"
+#include "membership/membership.h"
+#include "primary/primary.h"
+#include "transport/transport.h"
+#include "util/util.h"
 
 /* The previous gossip process may have granted a lease until its last moment: to the node that the
  * vote state names, if that can be trusted. */

@@ -1,14 +1,11 @@
 /* The status in strong mode: who votes, and why there is no primary. */
-#include "consensus/describe.h"
+#include "consensus/consensus.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "consensus/election_state.h"
-#include "consensus/vote_state.h"
-#include "membership/members.h"
-#include "membership/reach.h"
-#include "primary/priority.h"
+#include "membership/membership.h"
+#include "primary/primary.h"
 #include "state/causal.h"
 #include "state/lookup.h"
 

@@ -5,14 +5,12 @@
  * Invariant: a primary's election state and base precede its cuts, deltas and heartbeats on a link,
  * so the receiver knows their term.
  */
-#include "consensus/election_state.h"
+#include "consensus/consensus.h"
 
 #include "bulkhead/base/panic.h"
 #include "bulkhead/store/tx.h"
-#include "consensus/source.h"
-#include "consensus/vote_state.h"
 #include "state/lookup.h"
-#include "sync/causal/log.h"
+#include "sync/causal/causal.h"
 
 enum { IS_FREE = 1, CAN_LEAD = 2, IS_UNANIMOUS = 4, IS_BEHIND = 8 };
 enum { IS_STOPPING = 16, NEEDS_RECEIVER = 32 };

@@ -3,15 +3,13 @@
  *
  * Invariant: a node leads or follows, never both.
  */
-#include "consensus/source.h"
+#include "consensus/consensus.h"
 
 #include "bulkhead/base/panic.h"
 #include "state/causal.h"
-#include "sync/inbox.h"
-#include "sync/prefix/redo.h"
-#include "sync/repair.h"
-#include "sync/report.h"
-#include "transport/connection.h"
+#include "sync/sync.h"
+#include "sync/prefix/prefix.h"
+#include "transport/transport.h"
 
 static void enter_term(struct mesh *m, uint64_t term)
 {

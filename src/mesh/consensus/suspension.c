@@ -13,13 +13,11 @@
  * Invariant: when a voter is released, the voters that stay are a majority, or no command is in
  * flight.
  */
-#include "consensus/suspension.h"
+#include "consensus/consensus.h"
 
 #include "bulkhead/mesh/stopping.h"
-#include "consensus/election_state.h"
-#include "consensus/vote_state.h"
-#include "primary/handover.h"
-#include "util/events.h"
+#include "primary/primary.h"
+#include "util/util.h"
 
 /* Returns true if the voters that stay can commit. *ret_stopping is one that stops, or 0. */
 static bool majority_stays(const struct mesh *m, unsigned *ret_stopping)

@@ -8,10 +8,10 @@
  * A node acknowledges only durable cuts, so a crash loses none. Releases up to 0.4.0 also
  * acknowledged others, and then left `is_volatile` in the member file.
  */
-#include "consensus/vote_state.h"
+#include "consensus/consensus.h"
 
 #include "state/causal.h"
-#include "util/events.h"
+#include "util/util.h"
 
 struct vote_state *vote_state_change(struct mesh *m)
 {

@@ -7,17 +7,15 @@
  * Invariant: the voters change only when a majority of them has saved them and this term, and has
  * committed a cut since. So the majorities of any two sets that could still elect overlap.
  */
-#include "consensus/voters.h"
+#include "consensus/consensus.h"
 
 #include <inttypes.h>
 
 #include "bulkhead/base/panic.h"
-#include "consensus/election_state.h"
-#include "consensus/vote_state.h"
-#include "membership/members.h"
-#include "primary/priority.h"
+#include "membership/membership.h"
+#include "primary/primary.h"
 #include "state/lookup.h"
-#include "util/events.h"
+#include "util/util.h"
 
 void voters_add(struct voters *v, unsigned node_id)
 {

@@ -2,12 +2,10 @@
  *
  * Invariant: workers learn that a node was removed only when the table is saved.
  */
-#include "membership/absence.h"
+#include "membership/membership.h"
 
 #include "bulkhead/base/hash.h"
-#include "membership/members.h"
-#include "membership/reach.h"
-#include "transport/channel.h"
+#include "transport/transport.h"
 
 /* Longer than a reconnect takes, and than a member's workers need to notice that it is cut off. */
 enum { AWAY_US = 3000 * 1000 };

@@ -3,14 +3,13 @@
  *
  * Invariant: an address has at most one connection, and the two point to each other.
  */
-#include "membership/addresses.h"
+#include "membership/membership.h"
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
 #include "state/lookup.h"
-#include "transport/connection.h"
-#include "util/events.h"
-#include "util/printable.h"
+#include "transport/transport.h"
+#include "util/util.h"
 
 enum {
 	PROBE_MIN_US = 100 * 1000,

@@ -3,8 +3,7 @@
  * correction here therefore counts at once, and one on the peer with its next connection. */
 #include "bulkhead/mesh/clock_check.h"
 
-#include "bulkhead/crdt/delta.h"
-#include "membership/reach.h"
+#include "membership/membership.h"
 
 static bool is_ahead(const struct mesh *m)
 {

@@ -7,12 +7,10 @@
  *
  * Invariant: only cluster-merge-data links two nodes with different ids. The lower one then stays.
  */
-#include "membership/cluster_id.h"
+#include "membership/membership.h"
 
-#include "membership/forms.h"
-#include "membership/members.h"
-#include "transport/connection.h"
-#include "util/events.h"
+#include "transport/transport.h"
+#include "util/util.h"
 
 /* For the probes of a name to find its other nodes. */
 enum { DISCOVERY_US = 30 * 1000 * 1000 };

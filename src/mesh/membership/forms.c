@@ -6,13 +6,12 @@
  * Invariant: a partition becomes plain only while every member is connected, agrees, and has
  * reported no write that the primary lacks.
  */
-#include "membership/forms.h"
+#include "membership/membership.h"
 
 #include "bulkhead/store/replicated.h"
-#include "membership/members.h"
 #include "state/lookup.h"
-#include "transport/channel.h"
-#include "util/events.h"
+#include "transport/transport.h"
+#include "util/util.h"
 
 enum {
 	MERGE_US = 10 * 1000 * 1000, /* the other cluster dials again every second */

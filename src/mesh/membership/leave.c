@@ -10,12 +10,10 @@
  *
  * Invariant: the node has a goal only while it is read-only, so the goal includes all its writes.
  */
-#include "membership/leave.h"
+#include "membership/membership.h"
 
-#include "membership/members.h"
-#include "membership/reach.h"
 #include "state/lookup.h"
-#include "transport/durable.h"
+#include "transport/transport.h"
 #include "util/containers.h"
 
 /* For cross-shard writes that a proxy had admitted before the node became read-only.

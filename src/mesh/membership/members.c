@@ -7,20 +7,13 @@
  * Invariant: row 0 is this node's, and an id has at most one row. The membership hash is 0 unless
  * every member is connected.
  */
-#include "membership/members.h"
+#include "membership/membership.h"
 
 #include "bulkhead/base/hash.h"
-#include "membership/addresses.h"
-#include "membership/cluster_id.h"
-#include "membership/leave.h"
-#include "membership/reach.h"
-#include "membership/unawaited.h"
-#include "membership/version.h"
 #include "state/lookup.h"
-#include "transport/connection.h"
+#include "transport/transport.h"
 #include "util/containers.h"
-#include "util/events.h"
-#include "util/printable.h"
+#include "util/util.h"
 
 /* Two nodes with one id would otherwise overwrite each other's address for ever. */
 enum { ANNOUNCEMENTS_MAX = 4 };

@@ -8,9 +8,9 @@
  *
  * Invariant: the three sets only grow, and each change is sent ahead of the deltas that follow it.
  */
-#include "membership/origins.h"
+#include "membership/membership.h"
 
-#include "transport/connection.h"
+#include "transport/transport.h"
 
 enum { WORDS = sizeof(struct nodeset) / sizeof(uint64_t) };
 

@@ -5,11 +5,10 @@
  *
  * Invariant: a peer's report about itself is ignored, so only another node can keep a member up.
  */
-#include "membership/reach.h"
+#include "membership/membership.h"
 
-#include "membership/addresses.h"
 #include "state/lookup.h"
-#include "transport/connection.h"
+#include "transport/transport.h"
 
 /* Longer than a report about a node that has since restarted can last. */
 enum { RIVAL_US = PEER_DOWN_US + 1000 * 1000 };

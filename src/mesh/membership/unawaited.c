@@ -11,13 +11,13 @@
  *
  * Invariant: a partition's `settled_ms` is 0, or it has lost no write since it got that watermark.
  */
-#include "membership/unawaited.h"
+#include "membership/membership.h"
 
 #include "bulkhead/crdt/term.h"
 #include "bulkhead/store/tx.h"
 #include "state/lookup.h"
-#include "transport/channel.h"
-#include "util/events.h"
+#include "transport/transport.h"
+#include "util/util.h"
 
 static void note_table(struct mesh *m, unsigned shard, uint64_t stable_ms)
 {

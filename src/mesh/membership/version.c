@@ -6,13 +6,11 @@
  * Invariant: the version never falls, and every live link leads to a node that speaks it. Workers
  * learn of it only once it is saved.
  */
-#include "membership/version.h"
+#include "membership/membership.h"
 
-#include "membership/addresses.h"
 #include "state/lookup.h"
-#include "transport/channel.h"
-#include "transport/connection.h"
-#include "util/events.h"
+#include "transport/transport.h"
+#include "util/util.h"
 
 static void refuse_outdated(struct mesh *m, struct mesh_stream *s)
 {

@@ -9,11 +9,7 @@
  * Invariant: a node that takes a removed node's writes has reached no member that knew of the
  * removal within PEER_DOWN_US. Its log and health say so when it learns of it.
  */
-#include "membership/vetting.h"
-
-#include "membership/members.h"
-#include "membership/origins.h"
-#include "membership/reach.h"
+#include "membership/membership.h"
 
 void vetting_init(struct mesh *m)
 {

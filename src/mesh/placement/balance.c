@@ -1,8 +1,6 @@
 /* Evens out the load between nodes by changing which one ranks first in some partitions. Greedy:
  * each step takes a partition from the busiest node that can give one away. */
-#include "placement/balance.h"
-
-#include "placement/placement.h"
+#include "placement/placement-local.h"
 
 /* The busiest node may stay this far above the mean. */
 enum { TOLERANCE_PERCENT = 5 };

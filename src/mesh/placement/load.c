@@ -8,11 +8,10 @@
  * Invariant: only the primary of a partition changes its number of extra replicas, by one at a
  * time.
  */
-#include "placement/load.h"
+#include "placement/placement-local.h"
 
-#include "placement/routes.h"
 #include "state/lookup.h"
-#include "util/events.h"
+#include "util/util.h"
 
 enum { HOT_SAMPLES = 3, COOL_SAMPLES = 30, SAMPLE_MIN_US = 500 * 1000 };
 

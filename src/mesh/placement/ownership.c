@@ -14,26 +14,16 @@
  * Invariant: `wants`, `serves` and `frozen` follow from the partition's state. A node serves only a
  * complete copy that it also wants.
  */
-#include "placement/ownership.h"
+#include "placement/placement-local.h"
 
 #include "bulkhead/crdt/term.h"
-#include "membership/members.h"
-#include "membership/reach.h"
-#include "placement/load.h"
-#include "placement/placement.h"
-#include "placement/release.h"
-#include "placement/routes.h"
+#include "membership/membership.h"
 #include "state/lookup.h"
-#include "sync/ack.h"
-#include "sync/definitions.h"
-#include "sync/diverged/divergence.h"
-#include "sync/inbox.h"
-#include "sync/libraries.h"
-#include "sync/repair.h"
-#include "sync/report.h"
-#include "transport/channel.h"
+#include "sync/sync.h"
+#include "sync/diverged/diverged.h"
+#include "transport/transport.h"
 #include "util/containers.h"
-#include "util/printable.h"
+#include "util/util.h"
 
 enum {
 	/* Members are learned one by one; nothing is fetched for a placement that does not last. */

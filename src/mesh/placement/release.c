@@ -8,11 +8,10 @@
  * Invariant: a request exists only while the copy is being released or dropped, and dropping begins
  * only after every owner has confirmed that request.
  */
-#include "placement/release.h"
+#include "placement/placement-local.h"
 
-#include "placement/ownership.h"
 #include "state/lookup.h"
-#include "transport/channel.h"
+#include "transport/transport.h"
 #include "util/containers.h"
 
 void release_cancel(struct mesh *m, unsigned p)

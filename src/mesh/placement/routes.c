@@ -3,18 +3,16 @@
  * Invariant: the first node is this one, and a partition's primary serves that partition. Under
  * `writers = primary` it is the node in the partition's record instead.
  */
-#include "placement/routes.h"
+#include "placement/placement-local.h"
 
 #include <stdlib.h>
 
 #include "bulkhead/base/mem.h"
-#include "membership/members.h"
-#include "placement/ownership.h"
-#include "placement/placement.h"
-#include "primary/leaders.h"
+#include "membership/membership.h"
+#include "primary/primary.h"
 #include "state/lookup.h"
-#include "transport/channel.h"
-#include "util/printable.h"
+#include "transport/transport.h"
+#include "util/util.h"
 
 /* How long a new mesh waits for its peers, and for its workers, before it replaces the previous
  * routes. */

@@ -4,16 +4,12 @@
  * one with new records. So a peer that counts this node for its quorum knows its records, and one
  * that sees it stop writing knows its vectors.
  */
-#include "primary/announce.h"
+#include "primary/primary.h"
 
 #include "bulkhead/base/hash.h"
-#include "primary/handover.h"
-#include "primary/leaders.h"
-#include "primary/mode.h"
-#include "primary/quorum.h"
-#include "sync/report.h"
-#include "transport/lanes.h"
-#include "util/events.h"
+#include "sync/sync.h"
+#include "transport/transport.h"
+#include "util/util.h"
 
 enum { HAS_PRIMARY = 1, IS_CLUSTER = 2, HAS_RESIGNED = 4, IS_RESTARTING = 8 };
 enum { IS_BARRED = 16, IS_HIDDEN = 32, HAS_PRIORITY = 64, IS_RESHARDING = 128 };

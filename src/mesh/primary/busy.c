@@ -6,18 +6,13 @@
  * so in its announcement. The workers then cancel their scripts (worker/request/script.c). Any
  * other command ends by itself.
  */
-#include "primary/busy.h"
+#include "primary/primary.h"
 
 #include "bulkhead/base/panic.h"
 #include "bulkhead/mesh/busy.h"
-#include "primary/election.h"
-#include "primary/handover.h"
-#include "primary/leaders.h"
-#include "primary/priority.h"
-#include "primary/quorum.h"
 #include "state/lookup.h"
-#include "sync/diverged/terms.h"
-#include "sync/report.h"
+#include "sync/diverged/diverged.h"
+#include "sync/sync.h"
 
 enum {
 	SLOW_US = 100 * 1000, /* far longer than a poll or a handover normally takes */

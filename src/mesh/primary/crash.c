@@ -6,7 +6,7 @@
  *
  * Invariant: a shard counts as stopped or abandoned only while its channel is not ready.
  */
-#include "primary/crash.h"
+#include "primary/primary.h"
 
 #include "sync/causal/causal.h"
 

@@ -15,25 +15,17 @@
  *
  * Invariant: an active partition has a record that names this gossip process.
  */
-#include "primary/election.h"
+#include "primary/primary.h"
 
 #include <inttypes.h>
 
 #include "bulkhead/base/panic.h"
-#include "membership/members.h"
-#include "membership/reach.h"
-#include "primary/busy.h"
-#include "primary/leaders.h"
-#include "primary/priority.h"
-#include "primary/quorum.h"
-#include "primary/unmerged.h"
+#include "membership/membership.h"
 #include "state/lookup.h"
-#include "sync/definitions.h"
-#include "sync/diverged/divergence.h"
-#include "sync/diverged/terms.h"
-#include "sync/prefix/intake.h"
-#include "sync/prefix/integrity.h"
-#include "util/events.h"
+#include "sync/sync.h"
+#include "sync/diverged/diverged.h"
+#include "sync/prefix/prefix.h"
+#include "util/util.h"
 
 enum {
 	WAL_PATIENCE_US = 1000 * 1000,

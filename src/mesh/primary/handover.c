@@ -17,19 +17,13 @@
  *
  * Invariant: a record with the reason of a handover names a node that has all earlier writes.
  */
-#include "primary/handover.h"
+#include "primary/primary.h"
 
 #include "bulkhead/base/panic.h"
-#include "placement/ownership.h"
-#include "primary/crash.h"
-#include "primary/election.h"
-#include "primary/leaders.h"
-#include "primary/priority.h"
-#include "primary/quorum.h"
-#include "primary/unmerged.h"
+#include "placement/placement-local.h"
 #include "state/lookup.h"
-#include "sync/definition_acks.h"
-#include "util/events.h"
+#include "sync/sync.h"
+#include "util/util.h"
 
 enum {
 	REQUEST_US = 3000 * 1000, /* for which a request waits for its turn */

@@ -4,11 +4,10 @@
  * writable is unfenced until its worker has answered a later poll. The vectors of that answer
  * include all that clients wrote here.
  */
-#include "primary/leaders.h"
+#include "primary/primary.h"
 
 #include "bulkhead/base/panic.h"
-#include "membership/reach.h"
-#include "primary/quorum.h"
+#include "membership/membership.h"
 #include "state/lookup.h"
 
 /* A worker in a long script cannot answer, and must not hold up a failover. A handover has a

@@ -8,12 +8,11 @@
  * Only a primary can make a plain partition mergeable (forms.c). So a cluster has primaries for as
  * long as it has such a partition, even one from a backup.
  */
-#include "primary/mode.h"
+#include "primary/primary.h"
 
-#include "membership/forms.h"
-#include "membership/members.h"
-#include "transport/channel.h"
-#include "util/events.h"
+#include "membership/membership.h"
+#include "transport/transport.h"
+#include "util/util.h"
 
 static void store(struct mesh *m, struct writers_mode mode)
 {

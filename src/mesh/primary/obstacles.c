@@ -2,15 +2,8 @@
  * reports any such obstacle as `no_primary`. */
 #include <stdio.h>
 
-#include "membership/reach.h"
-#include "primary/election.h"
-#include "primary/handover.h"
-#include "primary/leaders.h"
-#include "primary/mode.h"
+#include "membership/membership.h"
 #include "primary/primary.h"
-#include "primary/priority.h"
-#include "primary/quorum.h"
-#include "primary/unmerged.h"
 #include "state/lookup.h"
 
 enum { IDLE_US = 500 * 1000 }; /* far longer than a handover normally takes */

@@ -11,13 +11,11 @@
  *
  * Invariant: a partition is unsettled from before its loss is found until its copy is replaced.
  */
-#include "primary/own_writes.h"
+#include "primary/primary.h"
 
 #include "bulkhead/base/panic.h"
 #include "bulkhead/crdt/term.h"
 #include "bulkhead/mesh/own_writes.h"
-#include "primary/leaders.h"
-#include "primary/quorum.h"
 #include "state/lookup.h"
 
 struct partset mesh_unsettled_partitions(const struct mesh *m)

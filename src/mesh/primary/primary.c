@@ -5,19 +5,11 @@
 #include "primary/primary.h"
 
 #include "bulkhead/base/panic.h"
-#include "membership/reach.h"
-#include "placement/routes.h"
-#include "primary/announce.h"
-#include "primary/busy.h"
-#include "primary/election.h"
-#include "primary/handover.h"
-#include "primary/leaders.h"
-#include "primary/mode.h"
-#include "primary/own_writes.h"
-#include "primary/quorum.h"
+#include "membership/membership.h"
+#include "placement/placement-local.h"
 #include "state/lookup.h"
-#include "sync/ack.h"
-#include "sync/diverged/terms.h"
+#include "sync/sync.h"
+#include "sync/diverged/diverged.h"
 
 /* The routes tell clients where the primary is, also without cluster mode. */
 static void turn_on(struct mesh *m)

@@ -3,11 +3,10 @@
  * Invariant: a node ranks itself by what it has announced. Otherwise two nodes could each wait for
  * the other to take over.
  */
-#include "primary/priority.h"
+#include "primary/primary.h"
 
-#include "placement/ownership.h"
+#include "placement/placement-local.h"
 #include "placement/placement.h"
-#include "primary/leaders.h"
 #include "state/lookup.h"
 
 /* Ranks a node that cannot search behind those that can, and keeps the order among its like. */

@@ -12,16 +12,14 @@
  * Invariant: the lease grows only while the node has the quorum, and never beyond LEASE_US from
  * now, so the workers stop by themselves when gossip dies.
  */
-#include "primary/quorum.h"
+#include "primary/primary.h"
 
 #include "bulkhead/base/panic.h"
 #include "bulkhead/mesh/stopping.h"
-#include "membership/members.h"
-#include "membership/reach.h"
-#include "primary/leaders.h"
+#include "membership/membership.h"
 #include "state/lookup.h"
-#include "transport/lanes.h"
-#include "util/events.h"
+#include "transport/transport.h"
+#include "util/util.h"
 
 enum { RESIGN_US = 1000 * 1000 }; /* without the quorum */
 

@@ -11,11 +11,11 @@
  *
  * Invariant: a node never defers the writes of a peer that has all of its own.
  */
-#include "primary/unmerged.h"
+#include "primary/primary.h"
 
-#include "membership/reach.h"
-#include "placement/ownership.h"
-#include "sync/diverged/terms.h"
+#include "membership/membership.h"
+#include "placement/placement-local.h"
+#include "sync/diverged/diverged.h"
 #include "util/containers.h"
 
 enum { PATIENCE_US = 3000 * 1000 }; /* a short lack of memory is waited out */

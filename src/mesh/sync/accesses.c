@@ -6,12 +6,11 @@
  *
  * Invariant: reads are not sent while deltas keep waiting for the link.
  */
-#include "sync/accesses.h"
+#include "sync/sync.h"
 
-#include "membership/members.h"
+#include "membership/membership.h"
 #include "state/lookup.h"
-#include "transport/channel.h"
-#include "transport/flow.h"
+#include "transport/transport.h"
 
 enum { ANSWER_US = 5 * 1000 * 1000 };
 

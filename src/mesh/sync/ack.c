@@ -14,12 +14,12 @@
  * Invariant: a link's acknowledged position never passes its goal, and it waits only for partitions
  * that the peer wants.
  */
-#include "sync/ack.h"
+#include "sync/sync.h"
 
 #include "state/causal.h"
-#include "sync/diverged/divergence.h"
-#include "sync/prefix/integrity.h"
-#include "transport/durable.h"
+#include "sync/diverged/diverged.h"
+#include "sync/prefix/prefix.h"
+#include "transport/transport.h"
 #include "util/containers.h"
 
 void ack_hasten(struct mesh *m)

@@ -7,9 +7,7 @@
  * Invariant: no client waits for that timer. An origin whose client begins to wait pads its
  * PEER_ACK_PACE to MESH_BATCH_BYTES (ack.c), and so wakes this node at once.
  */
-#include "sync/batching.h"
-
-#include "sync/ack.h"
+#include "sync/sync.h"
 
 enum { WAIT_US = 10 * 1000 };
 

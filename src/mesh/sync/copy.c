@@ -15,21 +15,15 @@
  *
  * Invariant: a partition has an attempt only in REPAIR_STATE. Whatever names another is dropped.
  */
-#include "sync/copy.h"
+#include "sync/sync.h"
 
 #include "bulkhead/base/spill.h"
 #include "bulkhead/crdt/copy.h"
-#include "membership/reach.h"
-#include "membership/unawaited.h"
+#include "membership/membership.h"
 #include "state/lookup.h"
-#include "sync/diverged/divergence.h"
-#include "sync/inbox.h"
-#include "sync/prefix/intake.h"
-#include "sync/prefix/peer_cuts.h"
-#include "sync/prefix/redo.h"
-#include "sync/repair.h"
-#include "sync/spool.h"
-#include "transport/channel.h"
+#include "sync/diverged/diverged.h"
+#include "sync/prefix/prefix.h"
+#include "transport/transport.h"
 #include "util/containers.h"
 
 enum {

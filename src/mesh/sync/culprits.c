@@ -5,11 +5,11 @@
  *
  * Invariant: clients are held for at most CRASH_WAIT_US after a report.
  */
-#include "sync/culprits.h"
+#include "sync/sync.h"
 
 #include "bulkhead/base/panic.h"
 #include "bulkhead/mesh/culprits.h"
-#include "util/printable.h"
+#include "util/util.h"
 
 void mesh_set_culprits(struct mesh *m, const struct culprit *list, size_t count)
 {

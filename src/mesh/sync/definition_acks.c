@@ -9,11 +9,10 @@
  * Invariant: a peer has every definition that this node had at the link's `held` position, or a
  * newer state of it.
  */
-#include "sync/definition_acks.h"
+#include "sync/sync.h"
 
 #include "bulkhead/mesh/management.h"
-#include "sync/definitions.h"
-#include "transport/durable.h"
+#include "transport/transport.h"
 
 enum {
 	/* The answer to the first poll follows the worker's offers, and that to the second the

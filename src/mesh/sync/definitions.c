@@ -5,14 +5,14 @@
  * Invariant: the state of a name only rises, until its removal is forgotten. Each new state is
  * offered once on every link.
  */
-#include "sync/definitions.h"
+#include "sync/sync.h"
 
 #include <inttypes.h>
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/crdt/library.h"
-#include "sync/diverged/flushes.h"
-#include "util/events.h"
+#include "sync/diverged/diverged.h"
+#include "util/util.h"
 
 static bool is_library(struct wire notice)
 {

@@ -2,10 +2,10 @@
  *
  * Invariant: `bytes` is the size of all items, and the items of a partition keep their order.
  */
-#include "sync/held.h"
+#include "sync/sync.h"
 
 #include "bulkhead/base/panic.h"
-#include "transport/channel.h"
+#include "transport/transport.h"
 
 void held_add(struct held *h, unsigned shard, unsigned type, struct slice item)
 {

@@ -15,20 +15,13 @@
  * Invariant: `held_bytes` is the size of the queues, and only partitions that this node wants have
  * one.
  */
-#include "sync/inbox.h"
+#include "sync/sync.h"
 
-#include "membership/unawaited.h"
-#include "sync/causal/cuts.h"
-#include "sync/causal/pending.h"
-#include "sync/causal/replace.h"
-#include "sync/diverged/divergence.h"
-#include "sync/diverged/terms.h"
-#include "sync/prefix/intake.h"
-#include "sync/prefix/integrity.h"
-#include "sync/prefix/peer_cuts.h"
-#include "sync/repair.h"
-#include "sync/spool.h"
-#include "transport/channel.h"
+#include "membership/membership.h"
+#include "sync/causal/causal.h"
+#include "sync/diverged/diverged.h"
+#include "sync/prefix/prefix.h"
+#include "transport/transport.h"
 #include "util/containers.h"
 
 enum { STUCK_US = 250 * 1000, PIECES_US = 5000 * 1000 };

@@ -2,10 +2,9 @@
  *
  * Invariant: each new state is offered to each worker until that has offered it too.
  */
-#include "sync/libraries.h"
+#include "sync/sync.h"
 
-#include "sync/definitions.h"
-#include "transport/channel.h"
+#include "transport/transport.h"
 
 enum { RETRY_US = 1000 * 1000 };
 _Static_assert(BH_SHARDS_MAX <= 64, "a bit for each shard");

@@ -3,13 +3,12 @@
  * Invariant: a definition is passed to the supervisor again and again, until that has sent the same
  * state or a newer one.
  */
-#include "sync/management.h"
+#include "sync/sync.h"
 
 #include "bulkhead/base/panic.h"
 #include "bulkhead/mesh/management.h"
-#include "membership/reach.h"
+#include "membership/membership.h"
 #include "state/lookup.h"
-#include "sync/definitions.h"
 
 enum {
 	RETRY_US = 1000 * 1000,

@@ -12,14 +12,12 @@
  *
  * Invariant: no message before a noted position is sent again, and none after it has been sent.
  */
-#include "sync/messages.h"
+#include "sync/sync.h"
 
 #include "bulkhead/mesh/messages.h"
-#include "membership/reach.h"
-#include "sync/causal/cuts.h"
-#include "sync/causal/pending.h"
-#include "sync/prefix/intake.h"
-#include "sync/repair.h"
+#include "membership/membership.h"
+#include "sync/causal/causal.h"
+#include "sync/prefix/prefix.h"
 
 enum {
 	SETTLE_US = SILENCE_US,

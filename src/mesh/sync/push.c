@@ -18,15 +18,14 @@
  * Invariant: a cursor is never ahead of `live` or `published`, so a replay repeats no published
  * message. A partition is replayed only while its cursor has a replay end.
  */
-#include "sync/push.h"
+#include "sync/sync.h"
 
 #include "bulkhead/base/scratch.h"
 #include "bulkhead/store/channels.h"
 #include "bulkhead/store/tx.h"
-#include "sync/diverged/terms.h"
-#include "sync/prefix/live_cuts.h"
-#include "transport/channel.h"
-#include "transport/flow.h"
+#include "sync/diverged/diverged.h"
+#include "sync/prefix/prefix.h"
+#include "transport/transport.h"
 #include "util/containers.h"
 
 /* Most backlog bytes to pass in one step, sent or not. */

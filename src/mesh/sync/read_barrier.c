@@ -11,9 +11,9 @@
  * Invariant: a partition leaves `missing` only if this node has all that some node had while it
  * held the partition's lease, after the barrier began.
  */
-#include "sync/read_barrier.h"
+#include "sync/sync.h"
 
-#include "membership/reach.h"
+#include "membership/membership.h"
 #include "state/lookup.h"
 
 static struct partset leased_partitions(const struct mesh *m)

@@ -2,11 +2,10 @@
  *
  *   record:  length u32 | CRC-32C of the payload u64 | payload
  */
-#include "sync/records.h"
+#include "sync/sync.h"
 
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/panic.h"
-#include "state/mesh.h"
 
 enum {
 	READ_BYTES = 2 << 20, /* more than the largest record */

@@ -9,25 +9,17 @@
  * Invariant: a partition has a source exactly while it is in `repairing`. That source is a live
  * link, and this node wants the partition.
  */
-#include "sync/repair.h"
+#include "sync/sync.h"
 
 #include "bulkhead/store/tx.h"
-#include "membership/members.h"
-#include "membership/unawaited.h"
+#include "membership/membership.h"
 #include "state/lookup.h"
-#include "sync/causal/cuts.h"
-#include "sync/causal/pending.h"
-#include "sync/causal/replace.h"
-#include "sync/copy.h"
-#include "sync/diverged/divergence.h"
-#include "sync/diverged/terms.h"
-#include "sync/inbox.h"
-#include "sync/prefix/integrity.h"
-#include "sync/prefix/peer_cuts.h"
-#include "sync/spool.h"
-#include "transport/channel.h"
+#include "sync/causal/causal.h"
+#include "sync/diverged/diverged.h"
+#include "sync/prefix/prefix.h"
+#include "transport/transport.h"
 #include "util/containers.h"
-#include "util/events.h"
+#include "util/util.h"
 
 enum {
 	GRACE_US = 100 * 1000,

@@ -12,19 +12,16 @@
  * Invariant: a link is `behind` only in partitions that this node wants, and only while the worker
  * has not applied the target.
  */
-#include "sync/report.h"
+#include "sync/sync.h"
 
 #include <stdio.h>
 
-#include "membership/absence.h"
-#include "membership/unawaited.h"
+#include "membership/membership.h"
 #include "state/lookup.h"
 #include "sync/causal/causal.h"
-#include "sync/repair.h"
-#include "transport/channel.h"
-#include "transport/connection.h"
+#include "transport/transport.h"
 #include "util/containers.h"
-#include "util/events.h"
+#include "util/util.h"
 
 enum activity { ACTIVITY_RUNNING, ACTIVITY_STALLED, ACTIVITY_LOADING, ACTIVITY_UNSYNCED };
 

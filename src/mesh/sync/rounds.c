@@ -8,10 +8,10 @@
  *
  * Invariant: a running round awaits the answer of at least one shard.
  */
-#include "sync/rounds.h"
+#include "sync/sync.h"
 
 #include "bulkhead/base/panic.h"
-#include "transport/channel.h"
+#include "transport/transport.h"
 
 void rounds_begin(struct round *r, uint64_t shards, uint64_t now_us)
 {

@@ -10,15 +10,13 @@
  * Invariant: the partition changes only after the whole diff is durable, and the file is emptied
  * only after the merged partition is. So a merge that has begun needs no peer to end.
  */
-#include "sync/spool.h"
+#include "sync/sync.h"
 
 #include "bulkhead/base/panic.h"
-#include "membership/members.h"
+#include "membership/membership.h"
 #include "state/lookup.h"
-#include "sync/records.h"
-#include "sync/repair.h"
-#include "transport/channel.h"
-#include "util/events.h"
+#include "transport/transport.h"
+#include "util/util.h"
 
 enum {
 	FILE_VERSION = 2, /* strong mode of release 0.4.0 had the versions 1 and 3 */

@@ -5,12 +5,11 @@
  *
  * Invariant: `remote` is the sum of the links' tables.
  */
-#include "sync/subscribers.h"
+#include "sync/sync.h"
 
 #include "bulkhead/crdt/subscribers.h"
-#include "transport/channel.h"
-#include "transport/flow.h"
-#include "util/events.h"
+#include "transport/transport.h"
+#include "util/util.h"
 
 void subscribers_open(struct mesh *m, const struct mesh_config *config)
 {

@@ -5,13 +5,11 @@
  * Invariant: a worker makes a state only while its channel is open. Chunks are accepted only for a
  * partition that was asked for.
  */
-#include "sync/transfer.h"
+#include "sync/sync.h"
 
 #include "bulkhead/crdt/copy.h"
-#include "sync/diverged/terms.h"
-#include "sync/repair.h"
-#include "transport/channel.h"
-#include "transport/flow.h"
+#include "sync/diverged/diverged.h"
+#include "transport/transport.h"
 #include "util/containers.h"
 
 /* Of all copies for one peer. Both nodes hold those bytes up to twice, and reserve none of them, so

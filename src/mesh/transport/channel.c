@@ -2,7 +2,7 @@
  *
  * Invariant: messages leave in the order of the calls, and none is left unfinished after a step.
  */
-#include "transport/channel.h"
+#include "transport/transport.h"
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"

@@ -3,7 +3,7 @@
  * Invariant: a connection ends once, and BYE with the cause is the last message that the peer
  * handles.
  */
-#include "transport/connection.h"
+#include "transport/transport.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -11,9 +11,7 @@
 
 #include "bulkhead/base/mem.h"
 #include "state/lookup.h"
-#include "transport/lanes.h"
-#include "util/events.h"
-#include "util/printable.h"
+#include "util/util.h"
 
 enum { TIMEOUT_S = 5, TIMEOUT_US = TIMEOUT_S * 1000 * 1000 };
 enum { REDIAL_MAX_US = 400 * 1000, REDIAL_REFUSED_US = 1000 * 1000 };

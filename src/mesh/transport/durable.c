@@ -2,9 +2,7 @@
  *
  * Invariant: a node confirms only as an active member, since the disk of a leaving one is no copy.
  */
-#include "transport/durable.h"
-
-#include "transport/channel.h"
+#include "transport/transport.h"
 
 uint64_t durable_ask(struct peer_link *l)
 {

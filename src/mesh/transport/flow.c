@@ -12,7 +12,7 @@
  *
  * Invariant: a link has room if its peer has read everything and the peer's inbox is not full.
  */
-#include "transport/flow.h"
+#include "transport/transport.h"
 
 #include <inttypes.h>
 #include <stdio.h>

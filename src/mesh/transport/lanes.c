@@ -9,10 +9,9 @@
  * Invariant: each lane keeps its order. An urgent message never arrives after an ordinary one that
  * was written later, nor before one that precedes a barrier.
  */
-#include "transport/lanes.h"
+#include "transport/transport.h"
 
 #include "bulkhead/crdt/diff.h"
-#include "transport/flow.h"
 
 /* A batch ends with the first delta beyond the window. That alone is not worth a fragment. */
 enum { OVERSHOOT_BYTES = CHUNK_BYTES / 16 };

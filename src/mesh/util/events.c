@@ -2,12 +2,10 @@
  *
  * Invariant: a warning that is among the last RECENT_WARNINGS is not logged again.
  */
-#include "util/events.h"
+#include "util/util.h"
 
 #include <stdarg.h>
 #include <stdio.h>
-
-#include "util/printable.h"
 
 enum { LINE_SIZE = MESH_ADDRESS_SIZE + MESH_ERROR_SIZE + 64 };
 

@@ -1,5 +1,5 @@
 /* Makes text from peers safe for logs and status pages. */
-#include "util/printable.h"
+#include "util/util.h"
 
 void printable_copy(char *to, size_t size, struct slice text)
 {

@@ -1,7 +1,7 @@
 /* Events as in Redis: an equal one among the newest entries, less than a minute old, is counted
  * there. Names may be as long as their sender likes, so only their beginning is kept.
  */
-#include "acl/acl_log.h"
+#include "acl/acl.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -10,10 +10,8 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/command/acl.h"
-#include "acl/audit.h"
-#include "proxy.h"
-#include "report/client_registry.h"
-#include "stats/slowlog.h"
+#include "report/report.h"
+#include "stats/stats.h"
 
 enum { GROUP_MS = 60000, LOOK_BACK = 10, TEXT_MAX = 512 };
 

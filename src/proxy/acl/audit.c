@@ -3,7 +3,7 @@
  * for the rest of the second, and those that find no counter are counted as omitted.
  *
  * Invariant: the counts that are sent add up to the number of events. */
-#include "acl/audit.h"
+#include "acl/acl.h"
 
 #include <stdio.h>
 
@@ -12,10 +12,7 @@
 #include "bulkhead/base/search_options.h"
 #include "bulkhead/command/arg.h"
 #include "bulkhead/ipc/audit.h"
-#include "acl/users.h"
 #include "control/outbox.h"
-#include "proxy.h"
-#include "stats/slowlog.h"
 #include "stats/stats.h"
 
 enum { WINDOW_MS = 1000, REFUSALS_MAX = 20, COMMANDS_MAX = 1000, SUMMARIES_MAX = 32 };

@@ -5,12 +5,11 @@
  * two commands of a batch name the same user, and none names the connection's own. Any other
  * command waits for the batch's replies.
  */
-#include "acl/changes.h"
+#include "acl/acl.h"
 
 #include "bulkhead/base/hash.h"
 #include "bulkhead/ipc/users.h"
 #include "control/relay.h"
-#include "reply/pending.h"
 #include "reply/reply.h"
 
 /* A password is sent as its hash. */

@@ -1,4 +1,4 @@
-#include "acl/sentinel_access.h"
+#include "acl/acl.h"
 
 #include <string.h>
 

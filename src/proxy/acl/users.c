@@ -1,7 +1,7 @@
 /* Users in the proxy: a sorted array, brought up to date by one pass over the new text or patch.
  * Who has not changed keeps its place in memory, because clients point there.
  */
-#include "acl/users.h"
+#include "acl/acl.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -13,13 +13,9 @@
 #include "bulkhead/command/acl_login.h"
 #include "bulkhead/command/permission.h"
 #include "bulkhead/ipc/users.h"
-#include "acl/acl_log.h"
-#include "acl/audit.h"
-#include "proxy.h"
 #include "pubsub/pubsub.h"
 #include "reply/reply.h"
 #include "routing/blocked.h"
-#include "session/ending.h"
 #include "session/session.h"
 
 static struct {

@@ -25,15 +25,9 @@
 #include "bulkhead/ipc/relay.h"
 #include "bulkhead/net/linger.h"
 #include "bulkhead/tls/stream.h"
-#include "acl/sentinel_access.h"
-#include "acl/users.h"
-#include "client/accept.h"
+#include "acl/acl.h"
 #include "client/client.h"
-#include "client/client_tls.h"
-#include "client/hangups.h"
-#include "proxy.h"
 #include "redirect/redirect.h"
-#include "session/loader.h"
 #include "session/session.h"
 
 #define ACCEPT_WARN_PERIOD_MS 60000

@@ -12,11 +12,10 @@
  * clients push the node over the whole limit. Output for MONITOR and subscribers cannot be held
  * back, so it is checked before it is queued (pubsub/push.c).
  */
-#include "client/client_eviction.h"
+#include "client/client.h"
 
 #include "bulkhead/base/log.h"
 #include "budget.h"
-#include "proxy.h"
 #include "session/session.h"
 
 enum {

@@ -1,9 +1,9 @@
 /* TLS handshakes of clients.
  *
  * A handshake costs as much CPU as a thousand requests, so its steps run in a thread
- * (handshaker.h). The event loop watches the sockets in between, and enforces the limits.
+ * (handshaker.c). The event loop watches the sockets in between, and enforces the limits.
  */
-#include "client/client_tls.h"
+#include "client/client.h"
 
 #include <errno.h>
 #include <sys/socket.h>
@@ -14,10 +14,6 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/net/linger.h"
-#include "bulkhead/tls/session.h"
-#include "client/accept.h"
-#include "client/handshaker.h"
-#include "proxy.h"
 
 enum {
 	HANDSHAKES_MAX = HANDSHAKER_STEPS_MAX,

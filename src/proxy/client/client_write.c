@@ -5,12 +5,7 @@
  */
 #include "bulkhead/base/log.h"
 #include "client/client.h"
-#include "client/client_eviction.h"
-#include "client/client_write.h"
 #include "dispatch.h"
-#include "proxy.h"
-#include "session/ending.h"
-#include "session/hooks.h"
 #include "session/session.h"
 
 enum {

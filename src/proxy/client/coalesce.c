@@ -16,14 +16,13 @@
  * Nor must it keep a proxy from its work that has hardly the time for it: where clients ask faster
  * than it answers, nobody has to wake it anyway.
  */
-#include "client/coalesce.h"
+#include "client/client.h"
 
 #include <sys/prctl.h>
 #include <time.h>
 
 #include "bulkhead/base/clock.h"
-#include "proxy.h"
-#include "routing/shards.h"
+#include "routing/routing.h"
 
 enum {
 	COALESCE_CLIENTS = 16,

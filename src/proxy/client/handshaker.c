@@ -1,7 +1,7 @@
 /* Steps pass through one ring in order: submitted by the loop, done by the thread, collected by the
  * loop. Each of the three counters has one writer, and the loop never waits for the thread.
  */
-#include "client/handshaker.h"
+#include "client/client.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -17,7 +17,6 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/base/thread.h"
-#include "proxy.h"
 
 static struct handshake_step *ring[HANDSHAKER_STEPS_MAX];
 static uint64_t submitted, collected;

@@ -1,13 +1,11 @@
 /* A suspended client is not read, so its end of file stays behind its unread commands. poll(2)
  * reports it all the same; libev cannot. */
-#include "client/hangups.h"
+#include "client/client.h"
 
 #include <poll.h>
 
 #include "bulkhead/base/buf.h"
 #include "bulkhead/base/mem.h"
-#include "proxy.h"
-#include "session/ending.h"
 #include "session/session.h"
 
 enum { INTERVAL_MIN_MS = 10 };

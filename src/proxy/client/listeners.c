@@ -10,7 +10,7 @@
  * count as stalled until they do. This needs no supervisor. Proxies may disagree for a moment,
  * which is harmless: the kernel gives each connection to one of them.
  */
-#include "client/listeners.h"
+#include "client/client.h"
 
 #include <errno.h>
 #include <netinet/in.h>
@@ -21,8 +21,6 @@
 
 #include "bulkhead/base/panic.h"
 #include "bulkhead/net/loop.h"
-#include "client/accept.h"
-#include "client/client_tls.h"
 #include "control/relay.h"
 
 #define CHECK_INTERVAL_S 0.05

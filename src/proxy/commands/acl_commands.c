@@ -9,14 +9,11 @@
 #include "bulkhead/command/permission.h"
 #include "bulkhead/ipc/users.h"
 #include "bulkhead/resp/writer.h"
-#include "acl/acl_log.h"
-#include "acl/changes.h"
-#include "acl/users.h"
+#include "acl/acl.h"
 #include "commands.h"
 #include "control/relay.h"
-#include "proxy.h"
 #include "reply/reply.h"
-#include "routing/route.h"
+#include "routing/routing.h"
 #include "session/session.h"
 
 enum { GENPASS_BITS = 256, GENPASS_BITS_MAX = 4096 };

@@ -6,11 +6,9 @@
 #include "commands.h"
 #include "control/relay.h"
 #include "drain.h"
-#include "proxy.h"
 #include "reply/reply.h"
-#include "report/client_registry.h"
+#include "report/report.h"
 #include "routing/blocked.h"
-#include "session/pause.h"
 #include "session/session.h"
 
 /* ---- names ---- */

@@ -6,12 +6,11 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/num.h"
 #include "bulkhead/resp/writer.h"
-#include "acl/users.h"
+#include "acl/acl.h"
 #include "commands.h"
 #include "control/relay.h"
-#include "proxy.h"
 #include "reply/reply.h"
-#include "report/client_registry.h"
+#include "report/report.h"
 
 enum { FILTER_IDS_MAX = 4096 };
 _Static_assert(sizeof(struct client_filter) + FILTER_IDS_MAX * sizeof(uint64_t) <=

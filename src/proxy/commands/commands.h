@@ -1,7 +1,4 @@
-/* Commands that the proxy answers by itself: one function per row of the command table that says
- * so, made from the rows themselves: a row without its function does not link, a function without
- * its row does not compile. What they share is here too.
- */
+/* The interface of src/proxy/commands, with a section for each file. */
 #ifndef BULKHEAD_PROXY_COMMANDS_COMMANDS_H
 #define BULKHEAD_PROXY_COMMANDS_COMMANDS_H
 
@@ -11,8 +8,20 @@
 
 #include "bulkhead/command/arg.h"
 #include "bulkhead/command/table.h"
+#include "multi/forecast.h"
+#include "proxy.h"
 
+struct buf;
 struct client;
+struct latency_series;
+struct pending;
+
+/* ---- commands ---- */
+
+/* Commands that the proxy answers by itself: one function per row of the command table that says
+ * so, made from the rows themselves: a row without its function does not link, a function without
+ * its row does not compile. What they share is here too.
+ */
 
 typedef void (*proxy_command_fn)(struct client *c, uint32_t argc, const struct arg *argv);
 
@@ -65,9 +74,6 @@ bool client_parse_timeout(struct client *c, const struct arg *arg, uint64_t now_
 
 /* ---- for the unit tests ---- */
 
-struct buf;
-struct latency_series;
-
 /* The chart of LATENCY GRAPH. */
 void latency_graph(const char *event, const struct latency_series *s, uint64_t now_s,
 		   struct buf *out);
@@ -77,8 +83,53 @@ void latency_graph(const char *event, const struct latency_series *s, uint64_t n
 void shutdown_cron(void);
 /* Answers the saves that have ended, without waiting for their timer. */
 void save_review(void);
-struct pending;
 /* The on_done of a FLUSHALL: its reply waits for the save that the shards have requested. */
 void save_after_flush(struct pending *p, void *arg);
+
+/* ---- crdt_commands.c ---- */
+
+/* What the proxy tells an import about other clients (ipc/import.h). */
+
+/* Returns true if the command may write to a database that an import has reserved. */
+bool crdt_import_refuses(const struct client *c, const struct command *cmd, uint32_t argc,
+			 const struct arg *argv);
+/* Reports the command to the supervisor if it may write. Returns false if it has to wait for an
+ * import's flush. Due only in import mode. */
+bool crdt_import_admits(const struct client *c, const struct command *cmd, uint32_t argc,
+			const struct arg *argv);
+
+/* ---- failover_commands.c ---- */
+
+/* The reply to ROLE on a cluster member. */
+void failover_write_role(const struct client *c, struct buf *out);
+
+/* ---- forecast.c ---- */
+
+/* What commands would do to a connection (multi/forecast.h). None of these has any other effect. */
+
+/* Moves f past the command. Returns false if the rights at its place refuse it. */
+bool forecast_pass(struct forecast *f, const struct command *cmd, uint32_t argc,
+		   const struct arg *argv);
+void forecast_free(struct forecast *f);
+/* Returns NULL if there would be no user of that name. */
+const struct user *forecast_find_user(const struct forecast *f, const struct arg *name);
+
+/* These stand beside the handlers, whose checks they share. */
+void forecast_auth(struct forecast *f, uint32_t argc, const struct arg *argv);
+void forecast_hello(struct forecast *f, uint32_t argc, const struct arg *argv);
+void forecast_tracking(struct forecast *f, uint32_t argc, const struct arg *argv);
+
+/* ---- replicaof_commands.c ---- */
+
+/* REPLICAOF, and what follows from it in a proxy (ADR 47). */
+
+/* After the settings have changed: ends the waiting of clients that would write. */
+void replicaof_unblock_writers(void);
+
+/* The reply to ROLE, if replicaof is set. */
+void replicaof_write_role(struct buf *out);
+
+/* Answers the follower's REPLCONF SYNCED (ipc/follower.h). */
+void replicaof_answer_synced(struct client *c, bool is_now);
 
 #endif

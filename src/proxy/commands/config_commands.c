@@ -10,9 +10,8 @@
 #include "commands.h"
 #include "control/relay.h"
 #include "multi/transaction.h"
-#include "proxy.h"
 #include "reply/reply.h"
-#include "routing/route.h"
+#include "routing/routing.h"
 #include "session/session.h"
 
 /* ---- GET ---- */

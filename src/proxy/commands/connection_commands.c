@@ -1,22 +1,15 @@
 /* The connection itself: PING, ECHO, SELECT, QUIT, RESET. */
-#include <stdint.h>
 
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/command/exec.h"
 #include "bulkhead/resp/writer.h"
 #include "commands.h"
 #include "multi/transaction.h"
-#include "proxy.h"
-#include "pubsub/monitor.h"
 #include "pubsub/pubsub.h"
-#include "pubsub/tracking.h"
-#include "reply/pending.h"
 #include "reply/reply.h"
 #include "routing/blocked.h"
-#include "routing/peer_wait.h"
-#include "routing/saving.h"
-#include "routing/shards.h"
-#include "session/ending.h"
+#include "routing/routing.h"
+#include "session/session.h"
 
 /* Sentinel and load balancers judge a server by PING alone, so it fails while writes do. Sentinel
  * takes LOADING and MASTERDOWN for signs of life, which rules those codes out. A cluster member

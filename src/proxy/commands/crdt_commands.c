@@ -1,6 +1,6 @@
 /* CRDT.CONFLICTS, from the conflict logs in the shardpages, and CRDT.IMPORT (ipc/import.h). No
  * worker is asked. */
-#include "commands/crdt_commands.h"
+#include "commands/commands.h"
 
 #include <stdlib.h>
 
@@ -9,13 +9,11 @@
 #include "bulkhead/ipc/import.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/entry.h"
-#include "commands.h"
 #include "control/outbox.h"
 #include "control/relay.h"
 #include "multi/transaction.h"
-#include "proxy.h"
 #include "reply/reply.h"
-#include "routing/scripts.h"
+#include "routing/routing.h"
 
 enum { DEFAULT_COUNT = 10, FIELDS = 9 };
 

@@ -1,13 +1,11 @@
 /* DEBUG, as far as no shard is concerned. */
-#include <stddef.h>
 #include <string.h>
 
 #include "bulkhead/base/glob.h"
 #include "bulkhead/command/debug_protocol.h"
 #include "bulkhead/resp/writer.h"
 #include "commands.h"
-#include "memory/slab.h"
-#include "proxy.h"
+#include "memory/memory.h"
 #include "reply/reply.h"
 
 void proxy_debug_error(struct client *c, uint32_t argc, const struct arg *argv)

@@ -1,16 +1,14 @@
 /* FAILOVER, and ROLE on a cluster member (docs/cluster/FAILOVER.md). */
-#include "commands/failover_commands.h"
+#include "commands/commands.h"
 
 #include <string.h>
 
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/info/replication.h"
 #include "bulkhead/resp/writer.h"
-#include "commands/commands.h"
-#include "redirect/primary.h"
 #include "redirect/redirect.h"
 #include "reply/reply.h"
-#include "report/figures.h"
+#include "report/report.h"
 
 static void write_replica(const struct topology *t, const struct replica_row *row,
 			  const struct caller *caller, struct buf *out)

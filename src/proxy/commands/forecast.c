@@ -1,9 +1,8 @@
-#include "commands/forecast.h"
+#include "commands/commands.h"
 
 #include "bulkhead/base/mem.h"
-#include "bulkhead/command/arg.h"
-#include "acl/users.h"
-#include "pubsub/tracking.h"
+#include "acl/acl.h"
+#include "pubsub/pubsub.h"
 
 static struct user **find_edited(const struct forecast *f, const struct arg *name)
 {

@@ -4,17 +4,13 @@
 
 #include "bulkhead/base/commit.h"
 #include "bulkhead/base/pools.h"
-#include "bulkhead/command/arg.h"
 #include "bulkhead/info/info.h"
 #include "bulkhead/resp/writer.h"
 #include "commands.h"
-#include "proxy.h"
-#include "redirect/primary.h"
+#include "redirect/redirect.h"
 #include "reply/reply.h"
-#include "reply/unsaved.h"
-#include "report/figures.h"
-#include "routing/quiet.h"
-#include "routing/shards.h"
+#include "report/report.h"
+#include "routing/routing.h"
 
 static const char *state_name(const struct shard_link *l)
 {

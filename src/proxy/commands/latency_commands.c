@@ -5,9 +5,8 @@
 #include "bulkhead/resp/writer.h"
 #include "commands.h"
 #include "control/relay.h"
-#include "proxy.h"
 #include "reply/reply.h"
-#include "stats/latency.h"
+#include "stats/stats.h"
 
 enum { ALL_EVENTS = (1 << LATENCY_EVENT_COUNT) - 1 };
 

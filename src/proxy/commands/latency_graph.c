@@ -4,7 +4,7 @@
 
 #include "bulkhead/base/buf.h"
 #include "commands.h"
-#include "stats/latency.h"
+#include "stats/stats.h"
 
 enum { ROWS = 4, STEPS_PER_ROW = 3, COLUMNS = 80, LABEL_MAX = 8 };
 

@@ -6,8 +6,7 @@
 #include "bulkhead/resp/writer.h"
 #include "budget.h"
 #include "commands.h"
-#include "persist/migrate.h"
-#include "proxy.h"
+#include "persist/persist.h"
 #include "reply/reply.h"
 
 #define TIMEOUT_MS_DEFAULT 1000

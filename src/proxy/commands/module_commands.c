@@ -1,7 +1,6 @@
 /* MODULE as a Redis answers that may load no modules. */
 #include "bulkhead/command/modules.h"
 #include "commands.h"
-#include "proxy.h"
 #include "reply/reply.h"
 
 /* clang-format off */

@@ -4,11 +4,9 @@
 #include "bulkhead/redis_cluster/replies.h"
 #include "bulkhead/resp/writer.h"
 #include "commands.h"
-#include "proxy.h"
 #include "redirect/redirect.h"
-#include "redirect/strong.h"
 #include "reply/reply.h"
-#include "report/figures.h"
+#include "report/report.h"
 
 static void answer(struct client *c, enum command_id id, uint32_t argc, const struct arg *argv)
 {

@@ -9,11 +9,8 @@
 #include "bulkhead/base/rand.h"
 #include "bulkhead/resp/writer.h"
 #include "commands.h"
-#include "proxy.h"
-#include "reply/pending.h"
 #include "reply/reply.h"
-#include "routing/route.h"
-#include "routing/shards.h"
+#include "routing/routing.h"
 #include "session/session.h"
 
 struct random_ask {

@@ -1,4 +1,4 @@
-#include "commands/replicaof_commands.h"
+#include "commands/commands.h"
 
 #include <stdio.h>
 
@@ -6,13 +6,12 @@
 #include "bulkhead/base/replicaof.h"
 #include "bulkhead/ipc/follower.h"
 #include "bulkhead/resp/writer.h"
-#include "commands/commands.h"
 #include "control/relay.h"
-#include "redirect/primary.h"
+#include "redirect/redirect.h"
 #include "reply/reply.h"
 #include "routing/blocked.h"
-#include "routing/saving.h"
-#include "session/replicaof.h"
+#include "routing/routing.h"
+#include "session/session.h"
 
 static const char *refuse_write(struct client *c, const struct command *cmd, uint32_t argc,
 				const struct arg *argv)

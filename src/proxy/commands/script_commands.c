@@ -6,9 +6,8 @@
 #include "bulkhead/crdt/wire.h"
 #include "bulkhead/resp/writer.h"
 #include "commands.h"
-#include "proxy.h"
 #include "reply/reply.h"
-#include "routing/scripts.h"
+#include "routing/routing.h"
 
 #define BUSY "BUSY Redis is busy running a script. You can only call "
 

@@ -4,14 +4,13 @@
 
 #include "bulkhead/base/glob.h"
 #include "bulkhead/base/search_options.h"
-#include "bulkhead/command/arg.h"
 #include "bulkhead/redis_cluster/footprint.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/search/engine/cursors.h"
 #include "commands.h"
 #include "redirect/redirect.h"
 #include "reply/reply.h"
-#include "search/requests.h"
+#include "search/search.h"
 
 /* clang-format off */
 #define SEARCH(row) \

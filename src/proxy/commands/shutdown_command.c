@@ -5,10 +5,7 @@
 #include "bulkhead/resp/writer.h"
 #include "commands.h"
 #include "control/outbox.h"
-#include "proxy.h"
-#include "reply/pending.h"
 #include "reply/reply.h"
-#include "session/ending.h"
 #include "session/session.h"
 
 /* A client that is answered only if the shutdown is aborted, or its save fails. */

@@ -4,9 +4,8 @@
 #include "bulkhead/resp/writer.h"
 #include "commands.h"
 #include "control/relay.h"
-#include "proxy.h"
 #include "reply/reply.h"
-#include "stats/slowlog.h"
+#include "stats/stats.h"
 
 static void write_text(void *arg, const char *text, size_t len)
 {

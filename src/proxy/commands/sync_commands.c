@@ -1,4 +1,4 @@
-/* SYNC, PSYNC and REPLCONF. PSYNC makes the client a replica (feed/replicas.h). SYNC only brings it
+/* SYNC, PSYNC and REPLCONF. PSYNC makes the client a replica (feed/replicas.c). SYNC only brings it
  * an RDB file, for redis-cli --rdb, say.
  *
  *   REPLCONF capa eof     it knows files that end with a mark: without it all is counted first
@@ -18,14 +18,11 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/ipc/export.h"
 #include "commands.h"
-#include "commands/replicaof_commands.h"
-#include "feed/parent.h"
-#include "feed/replicas.h"
-#include "persist/export.h"
-#include "proxy.h"
+#include "feed/feed.h"
+#include "persist/persist.h"
 #include "reply/reply.h"
-#include "routing/saving.h"
-#include "session/loader.h"
+#include "routing/routing.h"
+#include "session/session.h"
 
 #define ONLY_PSYNC "ERR a replica must use PSYNC; for only an RDB file, send REPLCONF rdb-only 1"
 #define LACKS_KEYS \

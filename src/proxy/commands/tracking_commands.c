@@ -6,11 +6,8 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/resp/writer.h"
 #include "commands.h"
-#include "commands/forecast.h"
 #include "control/relay.h"
-#include "proxy.h"
 #include "pubsub/pubsub.h"
-#include "pubsub/tracking.h"
 #include "reply/reply.h"
 #include "session/session.h"
 

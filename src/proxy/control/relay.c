@@ -28,7 +28,6 @@
 #include "bulkhead/resp/writer.h"
 #include "control/outbox.h"
 #include "proxy.h"
-#include "reply/pending.h"
 #include "reply/reply.h"
 #include "session/session.h"
 #include "stats/stats.h"

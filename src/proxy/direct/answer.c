@@ -1,11 +1,10 @@
 /* Builds replies from entries that were read directly. Most reads run their usual handler on copies
  * of small values. The most frequent ones have a function here, which also finds an element in a
  * value of any size. tests/integration/test_direct_reads.py compares all with the worker's. */
-#include "direct/answer.h"
+#include "direct/direct.h"
 
 #include "bulkhead/command/copies.h"
 #include "bulkhead/resp/writer.h"
-#include "direct/range.h"
 #include "types/json/store/reader_json.h"
 
 enum { BULK_FRAME_BYTES = 32 }; /* at most, around a string's bytes */

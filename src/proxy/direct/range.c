@@ -1,13 +1,12 @@
 /* Builds the replies to short range reads, under the rule of answer.c. Only plain arguments are
  * parsed here: BYLEX, unusual numbers and all errors are left to the worker. Counts and ranks may
  * be torn, so arithmetic on them is unsigned. */
-#include "direct/range.h"
+#include "direct/direct.h"
 
 #include <math.h>
 
 #include "bulkhead/command/arg.h"
 #include "bulkhead/resp/writer.h"
-#include "direct/answer.h"
 
 struct query {
 	bool may_choose; /* ZRANGE: options select the next two */

@@ -1,11 +1,10 @@
-#include "dispatch/window.h"
+#include "dispatch/dispatch-local.h"
 
 #include "bulkhead/base/num.h"
 #include "bulkhead/base/short.h"
 #include "bulkhead/command/transaction.h"
 #include "direct.h"
-#include "direct/answer.h"
-#include "routing/single.h"
+#include "direct/direct.h"
 
 enum kind {
 	KIND_UNKNOWN,

@@ -1,4 +1,4 @@
-#include "feed/cuts.h"
+#include "feed/feed.h"
 
 #include "bulkhead/base/num.h"
 #include "bulkhead/base/rand.h"
@@ -6,10 +6,8 @@
 #include "bulkhead/store/gate.h"
 #include "bulkhead/mesh/page.h"
 #include "holds.h"
-#include "proxy.h"
-#include "reply/merge.h"
-#include "routing/route.h"
-#include "routing/shards.h"
+#include "reply/reply.h"
+#include "routing/routing.h"
 
 /* A cut that serializes large values is followed by a pause of so many times its duration. */
 enum { PAUSE_FACTOR = 4, PAUSE_MS_MAX = 1000, RETRY_MS = 100 };

@@ -1,14 +1,11 @@
-#include "feed/link.h"
+#include "feed/feed.h"
 
 #include <stdarg.h>
 #include <stdio.h>
 
 #include "bulkhead/base/log.h"
-#include "feed/cuts.h"
-#include "feed/roster.h"
-#include "persist/export.h"
+#include "persist/persist.h"
 #include "reply/reply.h"
-#include "session/ending.h"
 #include "session/session.h"
 
 static struct link links[FEED_REPLICAS_MAX]; /* by the index of their entries */

@@ -11,7 +11,7 @@
  * are also the beginning of this feed's stream. A node with replicas of its own keeps its feed and
  * its offsets, to which only a Bulkhead can switch.
  */
-#include "feed/parent.h"
+#include "feed/feed.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -21,11 +21,8 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/command/arg.h"
 #include "bulkhead/resp/writer.h"
-#include "feed/cuts.h"
-#include "feed/roster.h"
-#include "proxy.h"
 #include "reply/reply.h"
-#include "routing/shards.h"
+#include "routing/routing.h"
 #include "session/session.h"
 
 #define NO_CUT "TRYAGAIN the shards cannot make a cut now"

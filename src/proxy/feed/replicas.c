@@ -1,13 +1,10 @@
 /* Decides when to cut the feed, and supervises the links. Workers ring no doorbell for the feed, so
  * a timer polls their pages while this proxy has a replica, or a client that WAITs for one. */
-#include "feed/replicas.h"
+#include "feed/feed.h"
 
 #include "bulkhead/base/log.h"
-#include "feed/cuts.h"
-#include "feed/link.h"
-#include "feed/roster.h"
 #include "reply/reply.h"
-#include "routing/shards.h"
+#include "routing/routing.h"
 
 #define POLL_S 0.005
 

@@ -1,12 +1,11 @@
-#include "feed/roster.h"
+#include "feed/feed.h"
 
 #include <stdio.h>
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/ipc/region.h"
 #include "budget.h"
-#include "proxy.h"
-#include "routing/shards.h"
+#include "routing/routing.h"
 
 enum { SHOWN_MS = 60000 }; /* a replica that cannot resume stays in the table for so long */
 

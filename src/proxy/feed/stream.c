@@ -10,11 +10,9 @@
 
 #include "bulkhead/base/log.h"
 #include "bulkhead/ipc/export.h"
-#include "feed/cuts.h"
-#include "feed/link.h"
-#include "feed/roster.h"
+#include "feed/feed.h"
 #include "reply/reply.h"
-#include "routing/shards.h"
+#include "routing/routing.h"
 #include "session/session.h"
 
 enum { OWED_MAX = OUTPUT_SLICE_BYTES, LISTED_BYTES = 70 };

@@ -6,15 +6,10 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/ipc/export.h"
 #include "bulkhead/ipc/follower.h"
-#include "feed/cuts.h"
-#include "feed/link.h"
-#include "feed/parent.h"
-#include "feed/roster.h"
-#include "persist/export.h"
+#include "feed/feed.h"
+#include "persist/persist.h"
 #include "reply/reply.h"
-#include "routing/shards.h"
-#include "session/ending.h"
-#include "session/loader.h"
+#include "routing/routing.h"
 #include "session/session.h"
 
 static void begin_at(struct link *l, enum feed_state state, const struct feed_cursor *cursor)

@@ -5,7 +5,7 @@
  *    unsent bytes, so that nobody waits for a slow reader.
  * 3. Send. Nothing is read from the reply rings any more: the successor continues there.
  */
-#include "handover/give.h"
+#include "handover/handover.h"
 
 #include <errno.h>
 #include <sys/stat.h>
@@ -21,20 +21,16 @@
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/tls/session.h"
 #include "client/client.h"
-#include "client/client_write.h"
 #include "control/relay.h"
 #include "drain.h"
-#include "handover/record.h"
 #include "holds.h"
 #include "multi/transaction.h"
 #include "pubsub/pubsub.h"
-#include "reply/written.h"
+#include "reply/reply.h"
 #include "routing/blocked.h"
-#include "search/requests.h"
-#include "session/ending.h"
-#include "session/loader.h"
+#include "search/search.h"
 #include "session/session.h"
-#include "util/request_text.h"
+#include "util/util.h"
 
 enum {
 	DRAIN_MS_MAX = 1000,   /* nobody accepts connections meanwhile */

@@ -1,6 +1,6 @@
-#include "handover/record.h"
+#include "handover/handover.h"
 
-#include "pubsub/tracking.h"
+#include "pubsub/pubsub.h"
 
 /* By bit in the file. */
 static const uint32_t kept_flags[] = {

@@ -6,7 +6,7 @@
  *
  * Invariant: when the shards are replaced, there is no loan, and no pending reply of theirs.
  */
-#include "handover/reshard.h"
+#include "handover/handover.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -18,22 +18,18 @@
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/ipc/reshard.h"
-#include "client/accept.h"
 #include "client/client.h"
 #include "direct.h"
 #include "drain.h"
 #include "holds.h"
 #include "multi/transaction.h"
-#include "pubsub/audience.h"
-#include "pubsub/tracking.h"
+#include "pubsub/pubsub.h"
 #include "receive.h"
-#include "redirect/primary.h"
-#include "reply/loan.h"
+#include "redirect/redirect.h"
+#include "reply/reply.h"
 #include "routing/blocked.h"
-#include "routing/scripts.h"
-#include "routing/shards.h"
-#include "routing/undeclared.h"
-#include "search/requests.h"
+#include "routing/routing.h"
+#include "search/search.h"
 #include "session/session.h"
 
 enum { PAUSED = HELD_NEW | HELD_TAKEN_BACK };

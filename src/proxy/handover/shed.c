@@ -8,13 +8,11 @@
  * A failed transfer ends the order, so a stopped supervisor or target delays few clients, and those
  * only once.
  */
-#include "handover/shed.h"
+#include "handover/handover.h"
 
 #include <sys/param.h>
 
-#include "handover/transfer.h"
 #include "routing/blocked.h"
-#include "session/loader.h"
 #include "session/session.h"
 
 #define POLL_S 0.001

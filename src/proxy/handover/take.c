@@ -1,7 +1,7 @@
 /* Clients are rebuilt through the functions that their commands use, and get the rights that their
  * user has now. No command runs before all records have been accepted.
  */
-#include "handover/take.h"
+#include "handover/handover.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -16,18 +16,15 @@
 #include "bulkhead/ipc/handover.h"
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/ipc/region.h"
-#include "acl/users.h"
+#include "acl/acl.h"
 #include "client/client.h"
 #include "control/relay.h"
-#include "handover/record.h"
 #include "multi/transaction.h"
-#include "pubsub/monitor.h"
 #include "pubsub/pubsub.h"
-#include "pubsub/tracking.h"
 #include "redirect/redirect.h"
 #include "reply/reply.h"
 #include "routing/blocked.h"
-#include "routing/shards.h"
+#include "routing/routing.h"
 #include "session/session.h"
 
 static struct control_takeover order;

@@ -11,7 +11,7 @@
  * All accesses are sequentially consistent, so a target that still finds the offer is seen by the
  * source. Nobody reads or writes the socket in between. The model is tests/model/transfer.pml.
  */
-#include "handover/transfer.h"
+#include "handover/handover.h"
 
 #include <fcntl.h>
 #include <string.h>
@@ -22,13 +22,9 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/procfd.h"
-#include "acl/users.h"
-#include "client/accept.h"
+#include "acl/acl.h"
+#include "client/client.h"
 #include "control/relay.h"
-#include "handover/give.h"
-#include "handover/record.h"
-#include "handover/take.h"
-#include "session/ending.h"
 #include "session/session.h"
 
 enum {

@@ -1,4 +1,4 @@
-#include "memory/bigmem.h"
+#include "memory/memory.h"
 
 #include <stdint.h>
 #include <sys/mman.h>

@@ -14,8 +14,7 @@
 
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/region.h"
-#include "memory/slab.h"
-#include "proxy.h"
+#include "memory/memory.h"
 
 enum {
 	PAGE_SHIFT = 12,

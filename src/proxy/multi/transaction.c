@@ -17,18 +17,12 @@
 #include "bulkhead/command/arg.h"
 #include "bulkhead/resp/writer.h"
 #include "budget.h"
-#include "memory/slab.h"
-#include "pubsub/message_order.h"
-#include "pubsub/monitor.h"
+#include "memory/memory.h"
 #include "pubsub/pubsub.h"
-#include "reply/pending.h"
 #include "reply/reply.h"
 #include "routing/blocked.h"
-#include "routing/route.h"
-#include "routing/scripts.h"
-#include "routing/shards.h"
-#include "routing/undeclared.h"
-#include "util/request_text.h"
+#include "routing/routing.h"
+#include "util/util.h"
 
 enum {
 	KEYS_ON_STACK = 16,

@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "multi/forecast.h"
-#include "session/hooks.h"
+#include "session/session.h"
 
 static struct forecast present_state(const struct client *c)
 {

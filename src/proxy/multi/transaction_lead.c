@@ -24,7 +24,6 @@
 #include "bulkhead/command/arg.h"
 #include "bulkhead/command/overtaken.h"
 #include "reply/reply.h"
-#include "session/pause.h"
 #include "session/session.h"
 
 /* Other topics are the hashes of keys, and the inverted hashes of channels. */

@@ -7,7 +7,7 @@
 #include "bulkhead/command/arg.h"
 #include "bulkhead/command/overtaken.h"
 #include "pubsub/pubsub.h"
-#include "routing/route.h"
+#include "routing/routing.h"
 
 static void put_step(struct buf *out, enum overtaken_action action, enum channel_kind kind,
 		     struct arg name)

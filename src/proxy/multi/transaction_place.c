@@ -20,10 +20,7 @@
 #include "bulkhead/base/num.h"
 #include "bulkhead/command/queries.h"
 #include "bulkhead/resp/writer.h"
-#include "routing/route.h"
-#include "routing/shards.h"
-#include "stats/latency.h"
-#include "stats/slowlog.h"
+#include "routing/routing.h"
 #include "stats/stats.h"
 
 void transaction_places_free(struct transaction *t)

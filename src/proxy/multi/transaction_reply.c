@@ -18,11 +18,7 @@
 #include "multi/transaction-local.h"
 #include "multi/transaction.h"
 #include "pubsub/pubsub.h"
-#include "pubsub/tracking.h"
-#include "reply/pending.h"
 #include "reply/reply.h"
-#include "stats/latency.h"
-#include "stats/slowlog.h"
 #include "stats/stats.h"
 
 /* What the logs and their commands depend on, and a later command before the cut may change. */

@@ -4,11 +4,8 @@
 #include <string.h>
 
 #include "bulkhead/base/mem.h"
-#include "routing/queued.h"
-#include "routing/route.h"
-#include "routing/scripts.h"
-#include "routing/shards.h"
-#include "session/replicaof.h"
+#include "routing/routing.h"
+#include "session/session.h"
 
 /* A request; its arguments lie in the queue. */
 struct request {

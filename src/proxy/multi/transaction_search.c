@@ -17,7 +17,7 @@
 #include "budget.h"
 #include "reply/reply.h"
 #include "routing/blocked.h"
-#include "session/hooks.h"
+#include "session/session.h"
 
 #define NOT_RUN "EXECABORT Transaction discarded because "
 

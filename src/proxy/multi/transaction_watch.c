@@ -8,11 +8,8 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/resp/writer.h"
 #include "budget.h"
-#include "reply/pending.h"
 #include "reply/reply.h"
-#include "routing/quiet.h"
-#include "routing/route.h"
-#include "routing/single.h"
+#include "routing/routing.h"
 
 enum {
 	WATCHED_MAX = 1 << 20,

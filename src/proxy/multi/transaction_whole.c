@@ -4,7 +4,7 @@
 #include "bulkhead/base/buf.h"
 #include "budget.h"
 #include "reply/reply.h"
-#include "routing/single.h"
+#include "routing/routing.h"
 #include "stats/stats.h"
 
 struct whole_table {

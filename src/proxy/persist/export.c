@@ -1,4 +1,4 @@
-#include "persist/export.h"
+#include "persist/persist.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -6,22 +6,16 @@
 #include <unistd.h>
 
 #include "bulkhead/base/cluster_mode.h"
-#include "bulkhead/base/list.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/info/checkpoints.h"
 #include "bulkhead/ipc/export.h"
 #include "bulkhead/net/loop.h"
-#include "bulkhead/resp/writer.h"
 #include "control/outbox.h"
 #include "proxy.h"
-#include "reply/merge.h"
 #include "reply/reply.h"
-#include "report/figures.h"
-#include "routing/route.h"
-#include "routing/shards.h"
-#include "session/ending.h"
-#include "session/loader.h"
+#include "report/report.h"
+#include "routing/routing.h"
 #include "session/session.h"
 
 #define BUSY "ERR another export is in progress, try again later"

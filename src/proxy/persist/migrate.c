@@ -19,27 +19,22 @@
  * Replies of shards and of the migrator are only noted when they come; migrate_step() goes on with
  * them, because the end of a migration runs its client's next commands.
  */
-#include "persist/migrate.h"
+#include "persist/persist.h"
 
 #include <stdio.h>
 #include <string.h>
 
 #include "bulkhead/base/hash.h"
-#include "bulkhead/base/list.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/command/migrate.h"
-#include "bulkhead/resp/writer.h"
 #include "control/outbox.h"
 #include "control/relay.h"
 #include "multi/transaction.h"
-#include "persist/migrator.h"
 #include "proxy.h"
-#include "reply/pending.h"
-#include "routing/route.h"
-#include "routing/shards.h"
-#include "session/pause.h"
+#include "reply/reply.h"
+#include "routing/routing.h"
 #include "session/session.h"
-#include "util/table.h"
+#include "util/util.h"
 
 #define LATE "ERR the shards do not answer: the keys may be on both servers"
 #define LOST "ERR a shard restarted before it sent its keys, try again"

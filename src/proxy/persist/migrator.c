@@ -1,11 +1,10 @@
-#include "persist/migrator.h"
+#include "persist/persist.h"
 
 #include <errno.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "bulkhead/base/mem.h"
-#include "bulkhead/ipc/migrate.h"
 #include "bulkhead/net/loop.h"
 #include "proxy.h"
 

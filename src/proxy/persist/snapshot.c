@@ -1,11 +1,11 @@
-#include "persist/snapshot.h"
+#include "persist/persist.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "proxy.h"
-#include "routing/route.h"
+#include "routing/routing.h"
 
 /* The number of the cut whose reply is due; 0: none. Under appendfsync always, a stalled disk holds
  * the reply back although the cut was executed. */

@@ -1,4 +1,4 @@
-#include "pubsub/audience.h"
+#include "pubsub/pubsub.h"
 
 #include <string.h>
 
@@ -7,11 +7,7 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/command/channels.h"
-#include "proxy.h"
-#include "pubsub/pubsub.h"
-#include "pubsub/tracking.h"
-#include "reply/pending.h"
-#include "routing/route.h"
+#include "routing/routing.h"
 #include "session/session.h"
 
 enum {

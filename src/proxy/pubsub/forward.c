@@ -3,14 +3,11 @@
  */
 #include <string.h>
 
-#include "bulkhead/base/list.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/crdt/wire.h"
-#include "proxy.h"
-#include "pubsub/tracking.h"
-#include "reply/pending.h"
-#include "routing/route.h"
+#include "pubsub/pubsub.h"
+#include "routing/routing.h"
 #include "session/session.h"
 
 /* Of messages that wait for room in a ring. */

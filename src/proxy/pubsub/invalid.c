@@ -1,23 +1,17 @@
 /* From what shards tell about changed keys to the clients that may hold them.
  *
  * A client must not be told of a change and after it be given the value from before: it would hold
- * that for ever. The shard's ring has both in their order, and push.h keeps it.
+ * that for ever. The shard's ring has both in their order, and push.c keeps it.
  */
 #include <stdlib.h>
 #include <string.h>
 
-#include "bulkhead/base/list.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/scratch.h"
 #include "bulkhead/resp/writer.h"
 #include "budget.h"
-#include "proxy.h"
-#include "pubsub/audience.h"
 #include "pubsub/pubsub.h"
-#include "pubsub/push.h"
-#include "pubsub/tracking.h"
-#include "session/hooks.h"
 #include "session/session.h"
 
 enum { KEEP_BYTES = 1 << 20 };

@@ -4,12 +4,11 @@
  * Workers stamp them with the monotonic clock, and the subscriber's proxy merges its reply rings
  * by stamp.
  */
-#include "pubsub/message_order.h"
+#include "pubsub/pubsub.h"
 
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/log.h"
-#include "routing/route.h"
-#include "routing/shards.h"
+#include "routing/routing.h"
 
 /* Replies queue behind a held message, so the wait for a stalled shard is limited. */
 enum { MESSAGE_WAIT_MS = 1000 };

@@ -10,14 +10,8 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/resp/writer.h"
 #include "budget.h"
-#include "proxy.h"
-#include "pubsub/audience.h"
 #include "pubsub/pubsub.h"
-#include "pubsub/push.h"
-#include "pubsub/tracking.h"
-#include "reply/loan.h"
-#include "reply/reply.h"
-#include "routing/shards.h"
+#include "routing/routing.h"
 #include "session/session.h"
 
 enum { KEEP_BYTES = 1 << 20 }; /* of the buffers below */

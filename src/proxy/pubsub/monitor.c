@@ -5,20 +5,16 @@
  * has been taken. Commands never wait for somebody who watches them, so a feed that is full loses
  * lines. One line in their place says so.
  */
-#include "pubsub/monitor.h"
+#include "pubsub/pubsub.h"
 
 #include <ev.h>
 #include <string.h>
 
 #include "bulkhead/base/clock.h"
-#include "bulkhead/base/list.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/crdt/wire.h"
 #include "control/relay.h"
-#include "proxy.h"
-#include "pubsub/push.h"
-#include "util/redact.h"
 
 /* Stands for missing lines. It is shown as a command, because libraries parse every line as one. */
 #define GAP_TEXT "(commands omitted)"

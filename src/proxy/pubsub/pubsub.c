@@ -14,19 +14,12 @@
 #include <string.h>
 
 #include "bulkhead/base/glob.h"
-#include "bulkhead/base/list.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/command/exec.h"
 #include "bulkhead/resp/writer.h"
 #include "budget.h"
-#include "proxy.h"
-#include "pubsub/audience.h"
-#include "pubsub/push.h"
-#include "pubsub/tracking.h"
-#include "reply/pending.h"
-#include "reply/reply.h"
-#include "routing/shards.h"
-#include "session/ending.h"
+#include "routing/routing.h"
+#include "session/session.h"
 #include "stats/stats.h"
 
 enum { NAME_BYTES_MAX = 1 << 20, NAME_SLAB_SHARE = 8 };

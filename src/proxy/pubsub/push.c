@@ -1,12 +1,8 @@
-#include "pubsub/push.h"
+#include "pubsub/pubsub.h"
 
 #include <string.h>
 
 #include "budget.h"
-#include "proxy.h"
-#include "pubsub/pubsub.h"
-#include "reply/pending.h"
-#include "reply/reply.h"
 #include "routing/blocked.h"
 #include "session/session.h"
 

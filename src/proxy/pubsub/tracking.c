@@ -1,12 +1,8 @@
-#include "pubsub/tracking.h"
+#include "pubsub/pubsub.h"
 
 #include <string.h>
 
 #include "bulkhead/base/log.h"
-#include "bulkhead/command/table.h"
-#include "proxy.h"
-#include "pubsub/pubsub.h"
-#include "reply/reply.h"
 #include "session/session.h"
 
 bool tracking_covers_reads(uint32_t options, bool is_said)

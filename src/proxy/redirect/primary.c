@@ -1,4 +1,4 @@
-#include "redirect/primary.h"
+#include "redirect/redirect.h"
 
 #include <poll.h>
 #include <string.h>
@@ -6,20 +6,13 @@
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/command/permission.h"
-#include "bulkhead/redis_cluster/footprint.h"
 #include "holds.h"
 #include "multi/transaction.h"
 #include "pubsub/pubsub.h"
-#include "redirect/redirect.h"
-#include "redirect/strong.h"
-#include "reply/outage.h"
 #include "reply/reply.h"
-#include "reply/written.h"
 #include "routing/blocked.h"
-#include "routing/scripts.h"
-#include "routing/shards.h"
-#include "session/ending.h"
-#include "session/loader.h"
+#include "routing/routing.h"
+#include "session/session.h"
 
 #define ERR_PRIMARY_DOWN "CLUSTERDOWN The primary cannot serve this hash slot now"
 
@@ -100,7 +93,7 @@ static const char *no_quorum(struct client *c, const struct command *cmd, uint32
 	return cmd->id == COMMAND_xreadgroup ? ERR_UNCERTAIN : strong_no_quorum();
 }
 
-/* Under strong consistency a client without a majority gets errors, but see reply/outage.h.
+/* Under strong consistency a client without a majority gets errors, but see reply/outage.c.
  * Those that only listen to a primary would not notice that messages and invalidations are over. */
 static void release_waiting_clients(void)
 {

@@ -6,17 +6,14 @@
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/command/drop_index.h"
 #include "bulkhead/ipc/import.h"
-#include "bulkhead/redis_cluster/footprint.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/keyspace.h"
 #include "multi/transaction.h"
 #include "pubsub/pubsub.h"
-#include "pubsub/tracking.h"
 #include "reply/reply.h"
-#include "reply/written.h"
 #include "routing/blocked.h"
-#include "routing/scripts.h"
-#include "session/ending.h"
+#include "routing/routing.h"
+#include "session/session.h"
 
 enum { FIRST_ROUTES_PATIENCE_MS = 5000 };
 

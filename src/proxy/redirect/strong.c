@@ -1,4 +1,4 @@
-#include "redirect/strong.h"
+#include "redirect/redirect.h"
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/cluster_mode.h"

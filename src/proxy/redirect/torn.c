@@ -1,4 +1,4 @@
-#include "redirect/torn.h"
+#include "redirect/redirect.h"
 
 #include "bulkhead/mesh/page.h"
 

@@ -5,16 +5,14 @@
  * then given back. From then on it is this proxy's memory, within the limits on what a client may
  * be owed.
  */
-#include "reply/loan.h"
+#include "reply/reply.h"
 
 #include <string.h>
 
-#include "bulkhead/base/buf.h"
 #include "bulkhead/base/list.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
 #include "holds.h"
-#include "proxy.h"
 
 struct loan {
 	struct list link; /* its shard's loans, oldest first; none once it is copied */

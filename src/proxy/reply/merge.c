@@ -3,17 +3,14 @@
  * Short ones at once. Of a long one only the parts are kept, and it is put together piece by piece
  * while it is sent; values that lie in an arena go from there to the client.
  */
-#include "reply/merge.h"
+#include "reply/reply.h"
 
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/num.h"
 #include "bulkhead/command/transaction.h"
 #include "bulkhead/resp/writer.h"
-#include "proxy.h"
-#include "reply/loan.h"
 #include "reply/output.h"
-#include "reply/pending.h"
 #include "stats/stats.h"
 
 enum {

@@ -1,10 +1,9 @@
-#include "reply/outage.h"
+#include "reply/reply.h"
 
 #include <string.h>
 
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/log.h"
-#include "reply/reply.h"
 
 #define ABORTED "EXECABORT Transaction discarded because of: "
 

@@ -18,11 +18,8 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/tls/session.h"
-#include "memory/bigmem.h"
-#include "memory/slab.h"
-#include "proxy.h"
-#include "reply/loan.h"
-#include "reply/merge.h"
+#include "memory/memory.h"
+#include "reply/reply.h"
 
 enum { TAIL_KEEP_BYTES = 32 << 10 };
 enum { IN_PLACE_BYTES_MIN = 64 << 10 }; /* of a chunk that is worth a write(2) of its own */

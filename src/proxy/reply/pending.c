@@ -10,16 +10,8 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/resp/writer.h"
-#include "memory/slab.h"
-#include "proxy.h"
-#include "reply/loan.h"
-#include "reply/merge.h"
-#include "reply/outage.h"
-#include "reply/pending.h"
+#include "memory/memory.h"
 #include "reply/reply.h"
-#include "reply/unsaved.h"
-#include "reply/written.h"
-#include "stats/slowlog.h"
 #include "stats/stats.h"
 
 enum {

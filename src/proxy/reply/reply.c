@@ -8,9 +8,7 @@
 
 #include "bulkhead/base/panic.h"
 #include "bulkhead/resp/writer.h"
-#include "memory/slab.h"
-#include "reply/outage.h"
-#include "reply/pending.h"
+#include "memory/memory.h"
 #include "stats/stats.h"
 
 /* Up to here a slab block is copied: a client that does not read would keep it from requests. */

@@ -1,10 +1,9 @@
-#include "reply/unsaved.h"
+#include "reply/reply.h"
 
 #include <string.h>
 
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/resp/writer.h"
-#include "proxy.h"
 
 #define PREFIX "MISCONF Errors writing to the AOF file: "
 #define ERR_UNSAVED_WRITE PREFIX "the change is in memory, but not on the disk"

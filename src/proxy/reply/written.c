@@ -1,4 +1,4 @@
-#include "reply/written.h"
+#include "reply/reply.h"
 
 #include "bulkhead/mesh/page.h"
 

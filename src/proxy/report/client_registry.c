@@ -1,5 +1,5 @@
 /* The clients of this proxy as CLIENT LIST and CLIENT KILL see them. */
-#include "report/client_registry.h"
+#include "report/report.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -9,10 +9,6 @@
 #include "multi/transaction.h"
 #include "proxy.h"
 #include "pubsub/pubsub.h"
-#include "pubsub/tracking.h"
-#include "session/ending.h"
-#include "session/hooks.h"
-#include "session/loader.h"
 #include "session/session.h"
 
 /* Redis' letters; N for a client without any. */

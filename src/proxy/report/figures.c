@@ -1,5 +1,5 @@
 /* Figures that are derived rather than counted: the view of the node, rates, memory and CPU. */
-#include "report/figures.h"
+#include "report/report.h"
 
 #include <string.h>
 #include <sys/resource.h>
@@ -12,8 +12,7 @@
 #include "bulkhead/tls/context.h"
 #include "bulkhead/mesh/page.h"
 #include "proxy.h"
-#include "routing/shards.h"
-#include "session/loader.h"
+#include "routing/routing.h"
 #include "session/session.h"
 
 enum { RATE_SAMPLES = 16, RATE_WINDOW_NS = 1600000000, RECENT_SECONDS = 8 };

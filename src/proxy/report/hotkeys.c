@@ -4,7 +4,7 @@
  *
  * Keys are identified by a 64-bit keyed hash, so that long ones need not be stored.
  */
-#include "report/hotkeys.h"
+#include "report/report.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -14,8 +14,8 @@
 #include "bulkhead/ipc/hotkeys.h"
 #include "control/outbox.h"
 #include "proxy.h"
-#include "routing/route.h"
-#include "stats/cross_shard.h"
+#include "routing/routing.h"
+#include "stats/stats.h"
 
 enum { TRACKED_MAX = 2048, INDEX_SIZE = 2 * TRACKED_MAX, INLINE_KEYS = 16 };
 

@@ -12,12 +12,10 @@
  * So a proxy that still sees a dead worker knows that the requests which it has not reached will
  * never run. Any other request may have run, and its error says so.
  */
-#include "routing/absent.h"
+#include "routing/routing.h"
 
 #include "bulkhead/ipc/fence.h"
-#include "reply/pending.h"
-#include "routing/busy.h"
-#include "routing/shards.h"
+#include "reply/reply.h"
 
 struct withdrawn {
 	uint64_t token, position;

@@ -1,11 +1,8 @@
-#include "routing/admit.h"
+#include "routing/routing.h"
 
-#include "bulkhead/feed/reader.h"
 #include "bulkhead/redis_cluster/min_replicas.h"
 #include "budget.h"
-#include "routing/throttle.h"
-#include "session/pause.h"
-#include "session/replicaof.h"
+#include "session/session.h"
 
 /* A script is checked by its worker, which knows whether it writes. */
 static void check_replicas(const struct command *cmd, uint32_t argc, const struct arg *argv,

@@ -3,7 +3,7 @@
  * A retry takes no further memory: what the first attempt has put into the slab stays there, and
  * is not copied. Only changed arguments need new blocks, which last for one attempt.
  */
-#include "routing/again.h"
+#include "routing/routing.h"
 
 #include <string.h>
 
@@ -13,21 +13,11 @@
 #include "bulkhead/command/transaction.h"
 #include "bulkhead/redis_cluster/min_replicas.h"
 #include "bulkhead/resp/writer.h"
-#include "memory/slab.h"
-#include "proxy.h"
-#include "reply/pending.h"
-#include "routing/admit.h"
-#include "routing/barriers.h"
+#include "memory/memory.h"
+#include "reply/reply.h"
 #include "routing/blocked.h"
-#include "routing/busy.h"
-#include "routing/narrow.h"
-#include "routing/route.h"
-#include "routing/scripts.h"
-#include "routing/shards.h"
-#include "routing/undeclared.h"
-#include "session/replicaof.h"
 #include "session/session.h"
-#include "stats/slowlog.h"
+#include "stats/stats.h"
 
 /* From the first attempt on: longer than a worker takes to be replaced, shorter than clients
  * wait. */

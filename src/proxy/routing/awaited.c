@@ -1,12 +1,11 @@
 /* Other proxies' pages and the shards' told_ns can only delay commands, so nothing is validated. */
-#include "routing/awaited.h"
+#include "routing/routing.h"
 
 #include <string.h>
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/mem.h"
-#include "routing/pop_form.h"
 
 enum { PROBES = 3, PROBE_BITS = 16 };
 

@@ -1,12 +1,11 @@
-#include "routing/barriers.h"
+#include "routing/routing.h"
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/mesh/page.h"
 #include "holds.h"
-#include "reply/pending.h"
-#include "routing/peer_wait.h"
+#include "reply/reply.h"
 
 enum { DEFINITION_PATIENCE_MS = 1000 };
 

@@ -5,9 +5,7 @@
  * the ring, but beyond the published tail. Every record leaves space for the end marker, so
  * publication cannot fail.
  */
-#include "routing/batch.h"
-#include "routing/scripts.h"
-#include "routing/shards.h"
+#include "routing/routing.h"
 
 static uint64_t open_shards;
 static uint64_t linked_shards; /* those of them that log the batch */

@@ -6,7 +6,7 @@
  *   one shard       the shard answers when there is something (worker/blocking/waiters.c). Its
  *                   successor does not know of it and is sent the command again.
  *   several shards  each shard tells when one of its keys may be worth it, and the command is tried
- *                   again, usually on that shard alone (narrow.h); with nothing to show it goes on
+ *                   again, usually on that shard alone (narrow.c); with nothing to show it goes on
  *                   waiting. Later commands on its keys wait for that attempt (yield.h).
  *
  * A timeout, CLIENT UNBLOCK or the end of the connection sends a cancellation after the command.
@@ -58,7 +58,7 @@ bool blocked_found_nothing(struct pending *p);
 /* The same after direct reads, before which the workers had these quiet_epoch()s. p has a client,
  * and may be finished on return. */
 void blocked_found_empty(struct pending *p, uint64_t timeout_ms, const uint32_t *epochs);
-/* Sends an early attempt (early.h) for the first client that waits for the key with this
+/* Sends an early attempt (early.c) for the first client that waits for the key with this
  * hash_bytes(), if it is a consumer. */
 void blocked_try_early(unsigned shard, unsigned db, uint64_t hash);
 /* A worker has returned p's request. Returns true if that was an early attempt of a client that has

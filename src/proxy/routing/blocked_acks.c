@@ -1,8 +1,7 @@
 /* Clients that wait for acknowledgements: of the disks (WAITAOF), or of peers (WAIT). */
 #include "bulkhead/base/mem.h"
 #include "routing/blocked-local.h"
-#include "routing/peer_wait.h"
-#include "routing/saving.h"
+#include "routing/routing.h"
 
 #define DISK_POLL_S 0.01 /* for what no doorbell announces, such as the first checkpoint */
 

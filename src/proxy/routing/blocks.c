@@ -1,11 +1,11 @@
-#include "routing/blocks.h"
+#include "routing/routing.h"
 
 #include <string.h>
 
 #include "bulkhead/base/mem.h"
-#include "memory/slab.h"
-#include "reply/pending.h"
-#include "session/move.h"
+#include "memory/memory.h"
+#include "reply/reply.h"
+#include "session/session.h"
 
 void blocks_resume(struct blocks *b, struct client *c)
 {

@@ -11,16 +11,13 @@
  * answers nothing, and the worker's reply says whether the request ran. A participant of a script
  * on several shards shows the end by leaving the two-phase commit.
  */
-#include "routing/busy.h"
+#include "routing/routing.h"
 
 #include <stdio.h>
 
 #include "bulkhead/ipc/fence.h"
-#include "proxy.h"
-#include "reply/pending.h"
-#include "routing/scripts.h"
-#include "routing/shards.h"
-#include "session/loader.h"
+#include "reply/reply.h"
+#include "session/session.h"
 
 /* How long a write that cannot be withdrawn waits for the script after the threshold. */
 enum { PATIENCE_MS = 1000 };

@@ -3,14 +3,14 @@
  * that finds no room is repeated, so it must be cheap. Blocks belong to the pending until it is
  * answered.
  */
-#include "routing/draft.h"
+#include "routing/routing.h"
 
 #include <string.h>
 
 #include "bulkhead/base/cluster_mode.h"
 #include "holds.h"
-#include "memory/slab.h"
-#include "reply/pending.h"
+#include "memory/memory.h"
+#include "reply/reply.h"
 
 #define TOO_LARGE "ERR command too large for this server: at most 4 GiB of short arguments"
 #define TOO_LARGE_FOR_SLAB \

@@ -1,13 +1,9 @@
 /* Everything here is a prediction. The worker runs an early attempt only if it has chosen that
  * client itself, and a client without one is notified as usual. */
-#include "routing/early.h"
+#include "routing/routing.h"
 
 #include "bulkhead/base/hash.h"
-#include "routing/admit.h"
-#include "routing/awaited.h"
 #include "routing/blocked.h"
-#include "routing/group.h"
-#include "routing/route.h"
 
 /* In one event-loop iteration. The clients of further pushes share a wake-up. */
 enum { PUSHES_MAX = 16 };

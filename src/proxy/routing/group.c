@@ -6,19 +6,14 @@
  * shards and its coordinator are not known earlier. again.c has the members' requests, and sends
  * them one by one if the group aborts or cannot be published.
  */
-#include "routing/group.h"
+#include "routing/routing.h"
 
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/member_hints.h"
 #include "budget.h"
-#include "reply/pending.h"
-#include "routing/again.h"
-#include "routing/batch.h"
-#include "routing/queued.h"
-#include "routing/scripts.h"
-#include "routing/shards.h"
-#include "session/replicaof.h"
+#include "reply/reply.h"
+#include "session/session.h"
 
 /* A group is full at this much expected work. A request that takes a part of that time gains
  * nothing. */

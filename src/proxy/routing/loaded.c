@@ -4,16 +4,13 @@
  * An entry is valid while scripts_epoch() has the value that it had before the load was sent: any
  * SCRIPT FLUSH or cold start that is ordered after the load changes that value.
  */
-#include "routing/loaded.h"
+#include "routing/routing.h"
 
 #include <string.h>
 
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/mem.h"
 #include "reply/reply.h"
-#include "routing/route.h"
-#include "routing/scripts.h"
-#include "routing/shards.h"
 
 enum {
 	PLACES = 1024,

@@ -1,18 +1,13 @@
-#include "routing/narrow.h"
+#include "routing/routing.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
 #include "bulkhead/base/mem.h"
-#include "bulkhead/command/arg.h"
 #include "bulkhead/resp/writer.h"
-#include "reply/pending.h"
-#include "routing/again.h"
+#include "reply/reply.h"
 #include "routing/blocked.h"
-#include "routing/route.h"
-#include "session/pause.h"
-#include "stats/slowlog.h"
-#include "stats/spans.h"
+#include "session/session.h"
 #include "stats/stats.h"
 
 /* Other clients' writes can spoil each of these, but not the two-phase commit that follows. A

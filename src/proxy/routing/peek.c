@@ -1,17 +1,13 @@
 /* Only "this key has nothing" is ever relied on. Whatever else a read finds, a torn one included,
  * makes the key's shard a candidate, and its worker looks again. */
-#include "routing/peek.h"
+#include "routing/routing.h"
 
 #include <string.h>
 
 #include "budget.h"
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/cluster_mode.h"
-#include "bulkhead/command/arg.h"
 #include "bulkhead/mesh/page.h"
-#include "routing/queued.h"
-#include "routing/quiet.h"
-#include "routing/shards.h"
 #include "types/stream/store/reader_stream.h"
 
 /* ---- one key ---- */

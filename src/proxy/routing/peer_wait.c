@@ -1,11 +1,9 @@
-#include "routing/peer_wait.h"
+#include "routing/routing.h"
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/mesh/page.h"
-#include "proxy.h"
-#include "reply/written.h"
-#include "routing/shards.h"
+#include "reply/reply.h"
 #include "session/session.h"
 
 #define ERR_LOST \

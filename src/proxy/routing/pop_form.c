@@ -1,10 +1,8 @@
-#include "routing/pop_form.h"
+#include "routing/routing.h"
 
 #include <math.h>
 
 #include "bulkhead/base/num.h"
-#include "bulkhead/command/arg.h"
-#include "bulkhead/ipc/link_layout.h"
 
 enum { TIMEOUT_S_MAX = 1000000000, ARGUMENT_BYTES_MAX = 32 << 10 };
 

@@ -16,12 +16,11 @@
  * Invariant: no mark is below the end of a queued request that it covers. The model is
  * tests/model/arrival.pml.
  */
-#include "routing/queued.h"
+#include "routing/routing.h"
 
 #include "bulkhead/base/fault.h"
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/scratch.h"
-#include "routing/scripts.h"
 
 #define IN_GROUP UINT64_MAX
 

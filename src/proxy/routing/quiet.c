@@ -1,9 +1,7 @@
 /* A worker changes its epoch, fences and checks its rings before each sleep. So if the epoch is the
  * same before a direct read and after a record's publication, every write that the read has missed
  * is followed by a check that finds the record (tests/model/peek.pml). */
-#include "routing/quiet.h"
-
-#include "routing/batch.h"
+#include "routing/routing.h"
 
 /* Bounds the work that precedes the next request, and keeps most of the ring free. */
 enum { QUEUED_BYTES_MAX = 8192, RING_PART = 8 };

@@ -1,11 +1,7 @@
-#include "routing/saving.h"
+#include "routing/routing.h"
 
 #include "bulkhead/base/fault.h"
-#include "bulkhead/mesh/mesh.h"
 #include "bulkhead/resp/writer.h"
-#include "proxy.h"
-#include "routing/peer_wait.h"
-#include "routing/shards.h"
 
 void saving_begin(struct saving *s, struct client *c, bool wants_local, int64_t replicas)
 {

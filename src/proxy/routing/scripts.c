@@ -9,28 +9,19 @@
  * All sets have one place for each hash, so what they hold is bounded, and forgetting costs no
  * more than one request more.
  */
-#include "routing/scripts.h"
+#include "routing/routing.h"
 
 #include <string.h>
 
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/num.h"
-#include "bulkhead/command/arg.h"
 #include "bulkhead/command/exec.h"
 #include "bulkhead/command/script_flags.h"
-#include "bulkhead/store/keyspace.h"
 #include "bulkhead/store/scripts.h"
 #include "budget.h"
-#include "memory/slab.h"
-#include "proxy.h"
-#include "reply/pending.h"
+#include "memory/memory.h"
 #include "reply/reply.h"
-#include "routing/again.h"
-#include "routing/route.h"
-#include "routing/shards.h"
-#include "routing/used.h"
-#include "session/pause.h"
 #include "session/session.h"
 
 enum { KNOWN_PLACES = 1024, PROOF_PLACES = 4096 };

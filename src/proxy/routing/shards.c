@@ -7,17 +7,9 @@
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/mesh/page.h"
 #include "bulkhead/base/panic.h"
-#include "proxy.h"
-#include "reply/pending.h"
-#include "routing/absent.h"
-#include "routing/batch.h"
+#include "reply/reply.h"
+#include "routing/routing.h"
 #include "routing/blocked.h"
-#include "routing/queued.h"
-#include "routing/quiet.h"
-#include "routing/route.h"
-#include "routing/scripts.h"
-#include "routing/shards.h"
-#include "routing/withheld.h"
 
 static unsigned loaded; /* so many shards are known to have no files to read for the node's start */
 static uint64_t unattached; /* shards that may not have seen this proxy's rings yet */

@@ -1,13 +1,6 @@
-#include "routing/single.h"
+#include "routing/routing.h"
 
-#include "reply/pending.h"
-#include "routing/batch.h"
-#include "routing/queued.h"
-#include "routing/quiet.h"
-#include "routing/scripts.h"
-#include "routing/shards.h"
-#include "routing/used.h"
-#include "session/replicaof.h"
+#include "reply/reply.h"
 #include "session/session.h"
 
 enum { ALONE_ARGS_MAX = 16 };

@@ -1,10 +1,7 @@
-#include "routing/sources.h"
+#include "routing/routing.h"
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
-#include "bulkhead/command/arg.h"
-#include "routing/again.h"
-#include "routing/route.h"
 
 /* The letter by which run_shard_await() knows what is waited for. */
 static const char *kind_of(uint16_t command)

@@ -1,4 +1,4 @@
-#include "routing/throttle.h"
+#include "routing/routing.h"
 
 #include <sys/param.h>
 

@@ -4,15 +4,12 @@
  *
  * A script usually builds its keys from an argument, as in 'user:' .. ARGV[1] .. ':visits'. So the
  * proxy predicts one key: the last one that was missing, with this call's argument in it. */
-#include "routing/undeclared.h"
+#include "routing/routing.h"
 
 #include <string.h>
 
 #include "bulkhead/base/hash.h"
-#include "proxy.h"
-#include "routing/route.h"
-#include "routing/shards.h"
-#include "stats/cross_shard.h"
+#include "stats/stats.h"
 
 enum { PLACES = 1024, FIRST_ARGUMENT = 3, ARGUMENTS_MAX = 32, KEY_BYTES_MAX = 128 };
 enum { WASTE_MAX = 8, USEC_PER_WAKE_UP = 100 };

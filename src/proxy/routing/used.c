@@ -4,15 +4,13 @@
  * One report is enough until more texts arrive. A period ends when scripts_epoch() changes. It also
  * ends after SCRIPTS_DROP texts from this proxy, which the shards may not have read yet.
  */
-#include "routing/used.h"
+#include "routing/routing.h"
 
 #include <string.h>
 
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/num.h"
 #include "bulkhead/store/scripts.h"
-#include "proxy.h"
-#include "routing/scripts.h"
 
 enum {
 	REPORTS_MAX = 2 * SCRIPTS_TRANSIENT_MAX, /* per period; further uses are not reported */

@@ -6,14 +6,13 @@
  * That usually takes microseconds. For a shard that is down or busy, the escrow ends the wait
  * (jobs/escrow.c). No timeout does.
  */
-#include "routing/withheld.h"
+#include "routing/routing.h"
 
 #include <sys/param.h>
 
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/fault.h"
 #include "bulkhead/log/cut.h"
-#include "routing/shards.h"
 
 enum { LOOK_EVERY_MS = 10 };
 

@@ -1,4 +1,4 @@
-#include "search/drop.h"
+#include "search/search.h"
 
 #include <ctype.h>
 #include <stdlib.h>
@@ -10,10 +10,8 @@
 #include "bulkhead/resp/writer.h"
 #include "redirect/redirect.h"
 #include "reply/reply.h"
-#include "routing/barriers.h"
-#include "routing/route.h"
-#include "search/requests.h"
-#include "session/loader.h"
+#include "routing/routing.h"
+#include "session/session.h"
 
 #define UNFINISHED "; the index may remain with a part of its keys, so repeat the command"
 

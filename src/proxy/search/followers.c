@@ -4,7 +4,7 @@
  *
  * Invariant: a reply goes only to the command for which it was made. That had arrived before the
  * search in front of it was sent, and was answered from the same state of the index. */
-#include "search/followers.h"
+#include "search/search.h"
 
 #include <sys/param.h>
 
@@ -14,7 +14,7 @@
 #include "bulkhead/crdt/wire.h"
 #include "bulkhead/resp/length.h"
 #include "reply/reply.h"
-#include "routing/quarantine.h"
+#include "routing/routing.h"
 
 enum { FOLLOWERS_MAX = 32, INPUT_BYTES_MAX = 16 << 10, ARGUMENTS_MAX = 64 };
 

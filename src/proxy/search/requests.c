@@ -7,7 +7,7 @@
  *
  * The search process enforces the timeouts. The proxy only fails what that process cannot answer.
  */
-#include "search/requests.h"
+#include "search/search.h"
 
 #include <sys/param.h>
 
@@ -24,23 +24,17 @@
 #include "bulkhead/mesh/page.h"
 #include "bulkhead/net/loop.h"
 #include "bulkhead/resp/writer.h"
-#include "acl/acl_log.h"
+#include "acl/acl.h"
 #include "budget.h"
 #include "control/outbox.h"
 #include "holds.h"
 #include "multi/transaction.h"
-#include "redirect/strong.h"
-#include "reply/pending.h"
+#include "redirect/redirect.h"
 #include "reply/reply.h"
-#include "reply/unsaved.h"
-#include "routing/barriers.h"
+#include "routing/routing.h"
 #include "routing/blocked.h"
-#include "routing/quarantine.h"
-#include "routing/route.h"
-#include "routing/shards.h"
-#include "search/followers.h"
 #include "session/session.h"
-#include "util/request_text.h"
+#include "util/util.h"
 
 #define ERR_UNAVAILABLE "TRYAGAIN the search process is unavailable; see bulkheadctl health"
 

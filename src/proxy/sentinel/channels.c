@@ -1,4 +1,4 @@
-#include "sentinel/channels.h"
+#include "sentinel/sentinel.h"
 
 #include <string.h>
 

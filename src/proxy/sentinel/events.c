@@ -1,12 +1,10 @@
 /* Events are the difference between two versions of the routes. A message is made for each client,
  * since addresses depend on how it has connected. */
-#include "sentinel/events.h"
+#include "sentinel/sentinel.h"
 
 #include <stdio.h>
 
 #include "redirect/redirect.h"
-#include "sentinel/channels.h"
-#include "sentinel/view.h"
 
 enum { MESSAGE_SIZE = 4 * MESH_ADDRESS_SIZE + MESH_NAME_SIZE };
 

@@ -5,15 +5,11 @@
 #include "bulkhead/command/permission.h"
 #include "bulkhead/info/query.h"
 #include "bulkhead/resp/writer.h"
-#include "acl/sentinel_access.h"
-#include "acl/users.h"
+#include "acl/acl.h"
 #include "commands/commands.h"
 #include "pubsub/pubsub.h"
 #include "redirect/redirect.h"
 #include "reply/reply.h"
-#include "sentinel/channels.h"
-#include "sentinel/subcommands.h"
-#include "sentinel/view.h"
 
 static void write_server_section(struct buf *text)
 {

@@ -1,6 +1,6 @@
 /* Every authenticated user may ask where the master is, since it could not connect otherwise.
  * SENTINEL FAILOVER needs the right to run FAILOVER. */
-#include "sentinel/subcommands.h"
+#include "sentinel/sentinel.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -9,12 +9,9 @@
 #include "bulkhead/base/glob.h"
 #include "bulkhead/command/arg.h"
 #include "bulkhead/resp/writer.h"
-#include "acl/audit.h"
-#include "acl/users.h"
-#include "redirect/primary.h"
+#include "acl/acl.h"
 #include "redirect/redirect.h"
 #include "reply/reply.h"
-#include "sentinel/view.h"
 
 #define ERR_NO_QUORUM "NOQUORUM This node does not hear failover-quorum members"
 

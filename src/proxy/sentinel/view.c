@@ -1,13 +1,13 @@
 /* Fields come in Redis Sentinel's order, because some clients read them by position. The times of
  * pings are those of the last input from the node. */
-#include "sentinel/view.h"
+#include "sentinel/sentinel.h"
 
 #include <stdio.h>
 #include <string.h>
 
 #include "bulkhead/resp/writer.h"
 #include "redirect/redirect.h"
-#include "session/ending.h"
+#include "session/session.h"
 
 /* For clients that display it: about how long a failover takes once the failure is detected. */
 enum { ELECTION_MS = 1000 };

@@ -1,7 +1,7 @@
 /* A socket joins the hangup set with its first blocking pop and stays, so later pops cost no system
  * call here. The set outlives the process: after a handover it still has the sockets, under the
  * same client ids. */
-#include "session/consumers.h"
+#include "session/session.h"
 
 #include <errno.h>
 #include <string.h>

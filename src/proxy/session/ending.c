@@ -1,10 +1,7 @@
-#include "session/ending.h"
+#include "session/session.h"
 
 #include "bulkhead/net/linger.h"
 #include "reply/reply.h"
-#include "session/hooks.h"
-#include "session/pause.h"
-#include "session/session.h"
 
 /* Short, because operators kill a client that does not read in order to free its buffers. */
 enum { DISMISSED_STALL_MS = 2000 };

@@ -6,14 +6,13 @@
  * All blocks of a command are taken before its first slice, and it keeps them until it has been
  * sent: two commands that each hold a part of what they need would wait for each other for ever.
  */
-#include "session/move.h"
+#include "session/session.h"
 
 #include <string.h>
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
-#include "memory/slab.h"
-#include "proxy.h"
+#include "memory/memory.h"
 
 struct move {
 	struct move_block *blocks;

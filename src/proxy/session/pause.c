@@ -7,14 +7,11 @@
  * The bakery page says when the pause ends: workers, who neither expire nor evict meanwhile, read
  * it there, and so does the next generation of this slot.
  */
-#include "session/pause.h"
+#include "session/session.h"
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/list.h"
 #include "holds.h"
-#include "proxy.h"
-#include "session/ending.h"
-#include "session/session.h"
 
 static struct pause_order current; /* what orders have set, together */
 static struct list held = { &held, &held };

@@ -1,5 +1,5 @@
 /* Each stratum is a reservoir sample (Vitter's algorithm R), so its memory is fixed. */
-#include "stats/cross_shard.h"
+#include "stats/stats.h"
 
 #include <string.h>
 

@@ -1,12 +1,11 @@
 /* Latency events of this proxy's clients. */
-#include "stats/latency.h"
+#include "stats/stats.h"
 
 #include <string.h>
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/command/arg.h"
-#include "proxy.h"
 
 static struct latency_series series[LATENCY_EVENT_COUNT];
 

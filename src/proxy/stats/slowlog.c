@@ -9,7 +9,7 @@
  * cannot trim the others' logs, so each entry keeps the limit under which it was added, and a
  * reader of the merged list applies that to the older ones.
  */
-#include "stats/slowlog.h"
+#include "stats/stats.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -22,8 +22,7 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/command/arg.h"
 #include "budget.h"
-#include "proxy.h"
-#include "util/redact.h"
+#include "util/util.h"
 
 struct node {
 	struct list link;

@@ -4,7 +4,7 @@
 
 #include "bulkhead/base/num.h"
 #include "bulkhead/crdt/wire.h"
-#include "stats/slowlog.h"
+#include "stats/stats.h"
 
 static uint32_t take_u32(struct wire *in)
 {

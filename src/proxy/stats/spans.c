@@ -1,4 +1,4 @@
-#include "stats/spans.h"
+#include "stats/stats.h"
 
 #include <stdio.h>
 

@@ -5,7 +5,6 @@
 
 #include "bulkhead/info/error_codes.h"
 #include "bulkhead/info/info.h"
-#include "proxy.h"
 
 static uint16_t ns_rest[COMMAND__COUNT]; /* below a microsecond, not counted yet */
 

@@ -1,7 +1,7 @@
 /* Passwords in a command line: everything behind AUTH, what follows AUTH in HELLO and MIGRATE, the
  * values of CONFIG SET's sensitive settings, and whatever is said about users.
  */
-#include "util/redact.h"
+#include "util/util.h"
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/settings.h"

@@ -1,4 +1,4 @@
-#include "util/table.h"
+#include "util/util.h"
 
 #include <stddef.h>
 

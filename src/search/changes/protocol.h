@@ -9,7 +9,7 @@
  *   NEWS      nothing; there is something to fetch
  *   BATCH     struct batch_head | records …; answers a FETCH or a cut
  *   LOADED    id | enum changes_result u8 | a section for each of the first keys
- *   SNAPSHOTS all struct open_snapshot as bytes | position | the new records (snapshot_log.h)
+ *   SNAPSHOTS all struct open_snapshot as bytes | position | the new records (snapshot_log.c)
  *
  * Records:
  *

@@ -1,4 +1,4 @@
-#include "snapshot_log.h"
+#include "changes.h"
 
 const struct open_snapshot *snapshot_log_oldest(const struct snapshot_log *log)
 {

@@ -1,4 +1,4 @@
-#include "sorted.h"
+#include "changes.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -1,4 +1,4 @@
-#include "activity.h"
+#include "searchd-local.h"
 
 #include <pthread.h>
 #include <signal.h>

@@ -14,17 +14,13 @@
  * of them, so a cache does not evict for them. It accepts a few, and restarts this process to
  * return more if the indexes have become smaller for good.
  */
-#include "capacity.h"
+#include "searchd-local.h"
 
 #include <inttypes.h>
 #include <sys/param.h>
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/log.h"
-#include "heap.h"
-#include "indexes.h"
-#include "lead.h"
-#include "writer.h"
 
 enum {
 	STARVED_MS = 2000,

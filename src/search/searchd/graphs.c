@@ -1,7 +1,7 @@
 /* The file has a head and then a record for each graph. A graph checks its own bytes and may be of
  * any age, so the file is overwritten in place and never synced. Any failure only costs time.
  */
-#include "graphs.h"
+#include "searchd-local.h"
 
 #include <sys/param.h>
 #include <sys/stat.h>
@@ -13,7 +13,6 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/thread.h"
 #include "bulkhead/search/vector/index.h"
-#include "heap.h"
 
 enum {
 	PERIOD_MS = 250,

@@ -12,12 +12,10 @@
  * to a new cut.
  *
  * The manifest has the reader's state, and then for each image: the name, head and extents. */
-#include "handover.h"
+#include "searchd-local.h"
 
 #include "bulkhead/crdt/wire.h"
-#include "bulkhead/ipc/control.h"
 #include "bulkhead/ipc/procfd.h"
-#include "indexes.h"
 
 static enum { RUNNING, SAVING, SAVED } phase;
 static bool has_loaded;

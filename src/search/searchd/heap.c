@@ -4,7 +4,7 @@
  *
  * It measures itself before each reservation. The heap's count lacks the allocator's headers and
  * gaps, and an index can grow by a large part of a small node between the supervisor's samples. */
-#include "heap.h"
+#include "searchd-local.h"
 
 #include <sys/param.h>
 
@@ -12,7 +12,6 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/resident.h"
 #include "bulkhead/search/vector/index.h"
-#include "searchd.h"
 
 enum { TRIM_BYTES = 1 << 20, TRIM_SHARE = 16, TRIM_MS = 1000, TRIM_PAUSE_FACTOR = 20 };
 

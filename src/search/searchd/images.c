@@ -16,8 +16,7 @@
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/search/engine/image.h"
-#include "heap.h"
-#include "parts.h"
+#include "searchd-local.h"
 
 enum {
 	FORMAT = 2,                 /* of this file, the manifest and changes_save() */

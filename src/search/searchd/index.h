@@ -97,7 +97,7 @@ struct index {
 	struct buf graphs;                   /* graphs.c */
 	unsigned readers;
 	uint64_t claimed_pass; /* jobs.c: the last one in which a job waited for those; or 0 */
-	bool is_writing;       /* a view (overlays.h) is both its writer and its only reader */
+	bool is_writing;       /* a view (overlays.c) is both its writer and its only reader */
 	bool is_wanted;        /* a job has waited for that view */
 	bool is_saving;        /* graphs.c uses its vectors */
 	bool is_dropped;

@@ -6,15 +6,13 @@
  * An index without work *rests*: it leaves searchd.active, and nothing visits it until it is
  * needed. It has then passed all boundaries in between, since it had no changes.
  */
-#include "indexes.h"
+#include "searchd-local.h"
 
 #include <sys/param.h>
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/search/engine/cursors.h"
-#include "graphs.h"
-#include "writer.h"
 
 void index_activate(struct index *ix)
 {

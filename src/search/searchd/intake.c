@@ -12,14 +12,12 @@
  * Invariant: the queues stay within POOL_SEARCH_CHANGES and one step of the reader, apart from two
  * large documents and what a starved index had when it stopped. Half of the pool is kept for the
  * second way. */
-#include "intake.h"
+#include "searchd-local.h"
 
 #include <sys/param.h>
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/search/changes/prefix_filter.h"
-#include "heap.h"
-#include "index.h"
 
 enum {
 	QUEUE_BYTES = 256 << 10, /* keeps a writer busy */

@@ -1,4 +1,4 @@
-#include "job.h"
+#include "searchd-local.h"
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/fault.h"
@@ -9,7 +9,6 @@
 #include "bulkhead/crdt/wire.h"
 #include "bulkhead/resp/length.h"
 #include "bulkhead/search/engine/cursors.h"
-#include "activity.h"
 
 /* For all followers of a job, which delay its reply and the index's writer. */
 enum { FOLLOWERS_MS = 2, FOLLOWER_REPLY_BYTES = 64 << 10, FOLLOWER_BYTES = 128 << 10 };

@@ -10,7 +10,7 @@
  * runs again with a large one. There is one large grant at a time, and all grants together fit
  * into the free memory.
  */
-#include "jobs.h"
+#include "searchd-local.h"
 
 #include <sys/param.h>
 
@@ -18,11 +18,6 @@
 #include "bulkhead/command/exec.h"
 #include "bulkhead/command/unknown_index.h"
 #include "bulkhead/resp/writer.h"
-#include "activity.h"
-#include "heap.h"
-#include "indexes.h"
-#include "job.h"
-#include "links.h"
 
 enum {
 	/* FT.INFO waits so long for a scan, because programs count on a small one being done. */

@@ -7,13 +7,11 @@
  * cannot advance, because the writes would then wait in vain.
  *
  * Removals reach the indexes late as well; searchpage_charge() allows for them by the base. */
-#include "lead.h"
+#include "searchd-local.h"
 
 #include <sys/param.h>
 
 #include "bulkhead/base/clock.h"
-#include "heap.h"
-#include "indexes.h"
 
 enum {
 	OVERSHOOT_SHARE = 64, /* of a limit, by which the indexes may pass it */

@@ -1,11 +1,10 @@
 /* A connection has at most one request here, so maxclients limits the replies that wait. */
-#include "links.h"
+#include "searchd-local.h"
 
 #include <sys/epoll.h>
 #include <sys/param.h>
 
 #include "bulkhead/base/mem.h"
-#include "searchd.h"
 
 struct reply {
 	struct list link;

@@ -26,20 +26,8 @@
 #include "bulkhead/sandbox/sandbox.h"
 #include "bulkhead/search/engine/cursors.h"
 #include "bulkhead/store/arena.h"
-#include "activity.h"
-#include "capacity.h"
-#include "graphs.h"
-#include "handover.h"
-#include "heap.h"
+#include "searchd-local.h"
 #include "images.h"
-#include "indexes.h"
-#include "intake.h"
-#include "jobs.h"
-#include "lead.h"
-#include "links.h"
-#include "overlays.h"
-#include "pool.h"
-#include "publish.h"
 
 enum { SAVE_POLL_MS = 5 };
 

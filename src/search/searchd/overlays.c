@@ -5,7 +5,7 @@
  * multiple of the time that applying has taken. So applying everything again stays a constant share
  * of the transaction's time, and others wait in proportion to the overlay's size.
  */
-#include "overlays.h"
+#include "searchd-local.h"
 
 #include <sys/param.h>
 
@@ -14,9 +14,6 @@
 #include "bulkhead/command/exec.h"
 #include "bulkhead/crdt/wire.h"
 #include "bulkhead/resp/writer.h"
-#include "activity.h"
-#include "heap.h"
-#include "writer.h"
 
 enum { HOLD_FACTOR = 8, IDLE_FACTOR = 2, RESERVE_STEP_BYTES = 256 << 10 };
 

@@ -1,6 +1,6 @@
 /* The caller runs every part that no other thread has begun, and waits only for threads that are
  * running. So it ends even if the pool has no idle thread. */
-#include "parts.h"
+#include "searchd-local.h"
 
 struct work {
 	struct list link;

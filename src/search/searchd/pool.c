@@ -6,7 +6,7 @@
  *
  * Model: tests/model/searchd.pml.
  */
-#include "pool.h"
+#include "searchd-local.h"
 
 #include <sys/epoll.h>
 #include <sys/param.h>
@@ -15,14 +15,6 @@
 #include "bulkhead/base/machine.h"
 #include "bulkhead/base/thread.h"
 #include "bulkhead/search/vector/linker.h"
-#include "activity.h"
-#include "indexes.h"
-#include "intake.h"
-#include "jobs.h"
-#include "links.h"
-#include "overlays.h"
-#include "parts.h"
-#include "publish.h"
 
 enum { SPARE_THREADS = 24, WRITER_THREADS = 2, LINKERS_AUTO_MAX = 8, EVENTS_MAX = 16 };
 

@@ -1,12 +1,9 @@
-#include "publish.h"
+#include "searchd-local.h"
 
 #include <sys/resource.h>
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/ipc/index_rows.h"
-#include "capacity.h"
-#include "heap.h"
-#include "indexes.h"
 
 static void put_name(char dst[SEARCHPAGE_NAME_BYTES], const struct index *ix)
 {

@@ -3,7 +3,7 @@
  *
  * Invariant: a deferred document is the latest version of its key that the writer has seen. So it
  * can be added at any later boundary. */
-#include "writer.h"
+#include "searchd-local.h"
 
 #include <sys/param.h>
 
@@ -11,9 +11,6 @@
 #include "bulkhead/base/fault.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/search/schema/arguments.h"
-#include "activity.h"
-#include "graphs.h"
-#include "heap.h"
 
 enum {
 	SLICE_NS = 5000000,

@@ -1,4 +1,4 @@
-#include "element.h"
+#include "vector.h"
 
 #include <math.h>
 #include <string.h>

@@ -1,4 +1,4 @@
-#include "measure.h"
+#include "vector.h"
 
 #define LINE_BYTES 64
 

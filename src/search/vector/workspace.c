@@ -1,4 +1,4 @@
-#include "workspace.h"
+#include "vector.h"
 
 #include <pthread.h>
 #include <string.h>

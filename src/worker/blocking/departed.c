@@ -9,7 +9,7 @@
  * it. Otherwise it runs as it would have in Redis: its client may have closed only its sending
  * side.
  */
-#include "blocking/departed.h"
+#include "blocking/blocking.h"
 
 #include <errno.h>
 #include <stdlib.h>

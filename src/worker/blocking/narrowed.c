@@ -1,7 +1,7 @@
 /* Optimistic concurrency control: the proxy has read the other keys, and their versions are checked
  * while this transaction holds the lock of the partition that it has written. Versions only grow,
  * so it is enough to compare their sum. The model is tests/model/peek.pml. */
-#include "blocking/narrowed.h"
+#include "blocking/blocking.h"
 
 #include "bulkhead/base/scratch.h"
 

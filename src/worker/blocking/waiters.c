@@ -18,7 +18,7 @@
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/replicated.h"
 #include "blocking/waiters-local.h"
-#include "blocking/waiters.h"
+#include "blocking/blocking.h"
 
 enum {
 	WAITERS_MAX = 1 << 20,     /* of a shard */

@@ -9,9 +9,8 @@
  * A key's waiters are served in the order of their arrival while it has something for them. What
  * one brings to another key (BLMOVE) goes on there: each is served at most once, so it ends.
  */
-#include "blocking/departed.h"
+#include "blocking/blocking.h"
 #include "blocking/waiters-local.h"
-#include "blocking/waiters.h"
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/fault.h"
 #include "bulkhead/base/panic.h"
@@ -19,9 +18,7 @@
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/tx.h"
 #include "bulkhead/store/value.h"
-#include "request/blob.h"
-#include "request/calls.h"
-#include "request/reply.h"
+#include "request/request.h"
 #include "types/stream/store/stream.h"
 
 /* Of one stream: groups that have a quota, and consumers of each that are told at a time. */

@@ -1,4 +1,4 @@
-#include "checkpoint/copier.h"
+#include "checkpoint/checkpoint.h"
 
 #include <errno.h>
 #include <string.h>

@@ -28,12 +28,9 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
-#include "checkpoint/copier.h"
-#include "checkpoint/saver-local.h"
-#include "checkpoint/saver.h"
-#include "checkpoint/snapshot.h"
+#include "checkpoint/checkpoint.h"
 #include "wal/log-local.h"
-#include "wal/log.h"
+#include "wal/wal.h"
 
 enum {
 	AGAIN_MS = 60000, /* after a failure, where nobody asks */

@@ -4,7 +4,7 @@
 #include "bulkhead/base/settings.h"
 #include "bulkhead/command/exec.h"
 #include "checkpoint/saver-local.h"
-#include "crossshard/order.h"
+#include "crossshard/crossshard.h"
 #include "worker.h"
 
 enum { FILES_MAX = 16 };

@@ -3,7 +3,7 @@
  * supervisor has removed its name, so that the blocks are freed by the disk thread.
  *
  * Nothing here survives the worker: the supervisor starts a new attempt after a restart. */
-#include "checkpoint/snapshot.h"
+#include "checkpoint/checkpoint.h"
 
 #include <errno.h>
 #include <string.h>
@@ -12,8 +12,7 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/procfd.h"
-#include "checkpoint/copier.h"
-#include "request/link_set.h"
+#include "request/request.h"
 
 enum stage { STAGE_IDLE, STAGE_COPYING, STAGE_COPIED, STAGE_FLUSHING, STAGE_ENDED };
 

@@ -11,9 +11,9 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/ipc/region.h"
-#include "crash.h"
+#include "worker-local.h"
 #include "crossshard/fence-local.h"
-#include "crossshard/fence.h"
+#include "crossshard/crossshard.h"
 
 enum {
 	OUTBOX_KEEP_BYTES = 1 << 20,

@@ -22,17 +22,10 @@
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/tx.h"
 #include "crossshard/fence-local.h"
-#include "crossshard/fence.h"
-#include "crossshard/group.h"
-#include "crossshard/wait.h"
-#include "memory/room.h"
-#include "request/blob.h"
-#include "request/links.h"
-#include "request/ownership.h"
-#include "request/placed.h"
-#include "request/serve.h"
-#include "request/steps.h"
-#include "wal/log.h"
+#include "crossshard/crossshard.h"
+#include "memory/memory.h"
+#include "request/request.h"
+#include "wal/wal.h"
 
 enum { KEYS_ON_STACK = 16, PUT_OFF_BYTES_MAX = 64 << 10, PENDING_PLACES = 1 << 16 };
 

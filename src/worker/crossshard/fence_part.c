@@ -10,18 +10,12 @@
 #include "bulkhead/store/compact.h"
 #include "bulkhead/store/post.h"
 #include "bulkhead/store/tx.h"
-#include "blocking/waiters.h"
+#include "blocking/blocking.h"
 #include "crossshard/fence-local.h"
-#include "crossshard/fence.h"
-#include "crossshard/group.h"
-#include "crossshard/part_reply.h"
-#include "crossshard/wait.h"
-#include "memory/room.h"
-#include "request/blob.h"
-#include "request/links.h"
-#include "request/ownership.h"
-#include "request/steps.h"
-#include "wal/log.h"
+#include "crossshard/crossshard.h"
+#include "memory/memory.h"
+#include "request/request.h"
+#include "wal/wal.h"
 
 enum {
 	OUTSIDE_EVERY_MS = 1000,

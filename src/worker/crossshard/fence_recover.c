@@ -18,9 +18,7 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
 #include "crossshard/fence-local.h"
-#include "crossshard/fence.h"
-#include "crossshard/wait.h"
-#include "crossshard/order.h"
+#include "crossshard/crossshard.h"
 
 enum { BLOCKED_SLEEP_NS = 100000 };
 

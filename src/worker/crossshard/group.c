@@ -6,7 +6,7 @@
  * Members run out of order across shards, so their Pub/Sub messages cannot be stamped with the
  * time. Each member has a range of stamps instead, counted from the coordinator's start.
  */
-#include "crossshard/group.h"
+#include "crossshard/crossshard.h"
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/fault.h"
@@ -14,15 +14,10 @@
 #include "bulkhead/command/run.h"
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/tx.h"
-#include "blocking/waiters.h"
-#include "crossshard/part_reply.h"
-#include "memory/budget.h"
-#include "request/blob.h"
-#include "request/links.h"
-#include "request/ownership.h"
-#include "request/serve.h"
-#include "request/steps.h"
-#include "wal/log.h"
+#include "blocking/blocking.h"
+#include "memory/memory.h"
+#include "request/request.h"
+#include "wal/wal.h"
 
 enum { MEMBER_STAMPS = 256, GROUP_NS_MAX = 250000000 };
 

@@ -17,14 +17,11 @@
 #include <string.h>
 
 #include "bulkhead/base/mem.h"
-#include "checkpoint/snapshot.h"
-#include "crossshard/order.h"
-#include "memory/room.h"
-#include "request/links.h"
-#include "request/publish.h"
-#include "request/serve.h"
-#include "wal/log.h"
-#include "worker.h"
+#include "checkpoint/checkpoint.h"
+#include "crossshard/crossshard.h"
+#include "memory/memory.h"
+#include "request/request.h"
+#include "wal/wal.h"
 
 enum { MULTIS_GROW = 64, BELL_EVERY_NS = 300000 };
 /* After this long without progress, a batch that others wait for runs without backpressure. */

@@ -1,7 +1,7 @@
 /* The coordinator does not need the replies of an EXEC's commands or of a delegated member; only
  * the client does. So a participant sends them to the proxy itself, and the coordinator need not
  * wait for each. */
-#include "crossshard/part_reply.h"
+#include "crossshard/crossshard.h"
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/command/run.h"
@@ -9,9 +9,7 @@
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/tx.h"
-#include "request/calls.h"
-#include "request/links.h"
-#include "request/steps.h"
+#include "request/request.h"
 
 enum { KEEP_BYTES = 64 << 10 };
 

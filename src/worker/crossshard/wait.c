@@ -1,7 +1,7 @@
 /* An answer from another worker takes about a microsecond if both are running, and a wake-up takes
  * ten times that. So a worker polls and yields before it sleeps. Each worker publishes its CPU,
  * because polling only delays a worker that needs the same one. */
-#include "crossshard/wait.h"
+#include "crossshard/crossshard.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -11,8 +11,8 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/panic.h"
 #include "crossshard/fence-local.h"
-#include "request/publish.h"
-#include "scheduling.h"
+#include "request/request.h"
+#include "worker-local.h"
 
 enum {
 	SPIN_NS = 10000,    /* between two yields */

@@ -20,7 +20,6 @@
  * all memory that can be returned has been (supervisor/shm/allowance.c). Such memory only keeps the
  * data from growing. Over the 97 % line, the allowance is the limit, whatever the arena holds.
  */
-#include "worker.h"
 
 #include <inttypes.h>
 #include <sys/param.h>
@@ -32,8 +31,8 @@
 #include "bulkhead/ipc/searchpage.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/memory.h"
-#include "format.h"
-#include "memory/budget.h"
+#include "worker-local.h"
+#include "memory/memory.h"
 
 /* Above NODE_TIGHT_PERCENT, so that all data that a node accepts can be loaded again. */
 enum { LOAD_PERCENT = 95 };

@@ -17,7 +17,7 @@
 #include "bulkhead/log/buffer.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/memory.h"
-#include "request/blob.h"
+#include "request/request.h"
 #include "worker.h"
 
 enum {

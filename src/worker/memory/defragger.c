@@ -9,8 +9,7 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/ipc/searchpage.h"
 #include "bulkhead/store/arena.h"
-#include "memory/budget.h"
-#include "worker.h"
+#include "memory/memory.h"
 
 enum {
 	SLICE_NS = 25000,

@@ -19,8 +19,7 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/store/memory.h"
-#include "memory/budget.h"
-#include "worker.h"
+#include "memory/memory.h"
 
 enum {
 	NO_SHARD = BH_SHARDS_MAX,

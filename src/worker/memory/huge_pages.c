@@ -9,7 +9,7 @@
  * Invariant: `offer` belongs to the thread while `is_busy` is set, and otherwise to the worker. The
  * thread never reads the arena, which a worker unmaps before it exits.
  */
-#include "memory/huge_pages.h"
+#include "memory/memory.h"
 
 #include <errno.h>
 #include <semaphore.h>
@@ -20,7 +20,6 @@
 #include "bulkhead/base/thread.h"
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/store/arena.h"
-#include "worker.h"
 
 enum {
 	DATA_BYTES_MIN = 64 << 20, /* a smaller arena misses the TLB too rarely */

@@ -1,7 +1,7 @@
 /* What requests and background maintenance both need: free memory, and the pause and memory
  * figures.
  */
-#include "memory/room.h"
+#include "memory/memory.h"
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/mem.h"
@@ -13,9 +13,7 @@
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/scripts.h"
 #include "bulkhead/store/upkeep.h"
-#include "memory/budget.h"
-#include "request/ownership.h"
-#include "worker.h"
+#include "request/request.h"
 
 /* 1/n of the arena is kept for what cannot be refused: parts of multis. */
 enum { ARENA_RESERVE_SHARE = 64 };

@@ -13,11 +13,8 @@
 #include "bulkhead/ipc/link.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/memory.h"
-#include "bulkhead/store/tx.h"
 #include "bulkhead/store/undo_spill.h"
-#include "request/blob.h"
-#include "request/links.h"
-#include "worker.h"
+#include "request/request.h"
 
 enum { BLOBS_PER_STEP = 64 };
 

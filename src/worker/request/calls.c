@@ -12,11 +12,7 @@
 #include "bulkhead/ipc/audit.h"
 #include "bulkhead/ipc/control.h"
 #include "bulkhead/ipc/procfd.h"
-#include "request/calls.h"
-#include "request/index_args.h"
-#include "request/placed.h"
-#include "request/reply.h"
-#include "worker.h"
+#include "request/request.h"
 
 enum { NOTES_BYTES_MAX = 1 << 20, DENIALS_MAX = 64, DENIED_NAME_MAX = 256, ERROR_SHOWN_MAX = 40 };
 

@@ -1,8 +1,7 @@
-#include "request/feed_host.h"
+#include "request/request.h"
 
 #include "bulkhead/command/feed_cut.h"
 #include "bulkhead/feed/writer.h"
-#include "worker.h"
 
 static struct feed feed;
 

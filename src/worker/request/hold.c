@@ -14,9 +14,7 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/mesh/page.h"
-#include "request/links.h"
-#include "request/ownership.h"
-#include "worker.h"
+#include "request/request.h"
 
 /* Clients are promised an answer within 3 s. The lease may run for 0.5 s of those, and then the
  * upkeep timer has to wake the worker. */

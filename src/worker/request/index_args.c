@@ -1,4 +1,4 @@
-#include "request/index_args.h"
+#include "request/request.h"
 
 #include "bulkhead/base/scratch.h"
 

@@ -5,11 +5,10 @@
  * Other clients repeat FT.CREATE to find out whether the index exists, and need that error. So a
  * node accepts a command that has nothing left to do only if its result has just come from a peer,
  * and only once. */
-#include "request/index_broadcast.h"
+#include "request/request.h"
 
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/command/drop_index.h"
-#include "request/index_args.h"
 
 /* The time for a client to visit all primaries, some of which may be slow or need a connection. */
 enum { BROADCAST_MS = 10000 };

@@ -1,18 +1,13 @@
 /* A coordinator checks each command, and changes the definitions on all shards in one transaction.
  * None of them needs the search process. Clients match the error texts that have no code. */
-#include "request/index_commands.h"
+#include "request/request.h"
 
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/scratch.h"
 #include "bulkhead/command/drop_index.h"
 #include "bulkhead/command/run.h"
-#include "bulkhead/command/script_store.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/replicated.h"
-#include "request/index_args.h"
-#include "request/index_broadcast.h"
-#include "request/index_keys.h"
-#include "request/index_rights.h"
 
 static const struct settings *settings;
 

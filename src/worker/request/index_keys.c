@@ -13,16 +13,14 @@
  * nothing either, and the proxy sends it when the peers have the deletions. Otherwise the drop
  * could outlive them in a failover.
  */
-#include "request/index_keys.h"
+#include "request/request.h"
 
 #include "bulkhead/base/scratch.h"
-#include "bulkhead/search/changes/source.h"
 #include "bulkhead/command/drop_index.h"
 #include "bulkhead/command/run.h"
 #include "bulkhead/mesh/routes.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/keyspace.h"
-#include "request/ownership.h"
 
 enum { STEP_WORK = 1 << 20, CURSOR_PARTITION_SHIFT = 48, NO_PARTITION = BH_PARTITIONS };
 

@@ -3,12 +3,11 @@
  * them too: altering or dropping it, or taking one of its aliases.
  *
  * The commands and ACL DRYRUN share judge(). The search process checks searches in the same way. */
-#include "request/index_rights.h"
+#include "request/request.h"
 
 #include "bulkhead/base/scratch.h"
 #include "bulkhead/command/acl_prefix.h"
 #include "bulkhead/resp/writer.h"
-#include "request/index_args.h"
 
 struct trial {
 	const struct exec *x;

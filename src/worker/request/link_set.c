@@ -6,7 +6,7 @@
  * sends nothing to a shard that has not acknowledged its ring, and a dead one's intent is settled
  * by void_from.
  */
-#include "request/link_set.h"
+#include "request/request.h"
 
 #include <string.h>
 #include <sys/mman.h>
@@ -16,14 +16,8 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/store/channels.h"
-#include "bulkhead/store/tx.h"
 #include "bulkhead/store/watch.h"
-#include "blocking/waiters.h"
-#include "request/blob.h"
-#include "request/links.h"
-#include "request/messages.h"
-#include "request/publish.h"
-#include "worker.h"
+#include "blocking/blocking.h"
 
 static struct link *find(struct worker *w, unsigned slot, uint64_t generation)
 {

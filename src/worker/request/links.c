@@ -4,8 +4,7 @@
 
 #include "bulkhead/base/log.h"
 #include "bulkhead/ipc/procfd.h"
-#include "request/links.h"
-#include "worker.h"
+#include "request/request.h"
 
 struct link_position *link_position(struct worker *w, const struct link *l)
 {

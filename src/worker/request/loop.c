@@ -1,24 +1,15 @@
 /* One iteration of the worker's loop over its request rings. */
-#include "request/loop.h"
+#include "request/request.h"
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/fault.h"
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/store/keyspace.h"
-#include "blocking/waiters.h"
-#include "causal_state.h"
-#include "crossshard/order.h"
-#include "memory/budget.h"
-#include "memory/room.h"
-#include "request/blob.h"
-#include "request/link_set.h"
-#include "request/links.h"
-#include "request/messages.h"
-#include "request/publish.h"
-#include "request/search_host.h"
-#include "request/serve.h"
-#include "wal/log.h"
-#include "worker.h"
+#include "blocking/blocking.h"
+#include "worker-local.h"
+#include "crossshard/crossshard.h"
+#include "memory/memory.h"
+#include "wal/wal.h"
 
 enum { STAGING_KEEP_BYTES = 1 << 20 };
 

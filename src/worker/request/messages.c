@@ -17,14 +17,8 @@
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/post.h"
-#include "bulkhead/store/tx.h"
-#include "memory/budget.h"
-#include "request/blob.h"
-#include "request/links.h"
-#include "request/messages.h"
-#include "request/publish.h"
-#include "request/reply.h"
-#include "worker.h"
+#include "memory/memory.h"
+#include "request/request.h"
 
 enum { MESSAGES_PER_STEP = 64, MANY_MESSAGES_BYTES = 1 << 20 };
 

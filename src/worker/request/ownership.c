@@ -1,17 +1,14 @@
-#include "request/ownership.h"
+#include "request/request.h"
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/command/permission.h"
 #include "bulkhead/command/queries.h"
 #include "bulkhead/command/scope.h"
-#include "bulkhead/command/script_store.h"
-#include "bulkhead/command/transaction.h"
 #include "bulkhead/crdt/definition.h"
 #include "bulkhead/redis_cluster/footprint.h"
 #include "bulkhead/redis_cluster/replies.h"
-#include "blocking/waiters.h"
-#include "worker.h"
+#include "blocking/blocking.h"
 
 #define ERR_SLOT_MOVED "TRYAGAIN the slot has moved to another node, command not executed"
 

@@ -1,4 +1,4 @@
-#include "request/placed.h"
+#include "request/request.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -6,10 +6,8 @@
 #include "bulkhead/command/overtaken.h"
 #include "bulkhead/command/queries.h"
 #include "bulkhead/command/run.h"
-#include "bulkhead/command/transaction.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/script/script.h"
-#include "request/rules.h"
 
 static struct worker *worker;
 static void (*publish)(struct worker *w);

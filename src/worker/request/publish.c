@@ -1,10 +1,8 @@
 /* Makes committed replies visible, and wakes their proxies. */
-#include "request/publish.h"
+#include "request/request.h"
 
-#include "memory/room.h"
-#include "request/links.h"
-#include "wal/log.h"
-#include "worker.h"
+#include "memory/memory.h"
+#include "wal/wal.h"
 
 static bool may_show(struct worker *w, struct link *l, uint64_t *applied, uint64_t *reply_tail)
 {

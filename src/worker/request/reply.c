@@ -7,14 +7,9 @@
 #include <string.h>
 
 #include "bulkhead/base/spill.h"
-#include "bulkhead/command/transaction.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/memory.h"
-#include "bulkhead/store/tx.h"
-#include "request/blob.h"
-#include "request/links.h"
-#include "request/reply.h"
-#include "worker.h"
+#include "request/request.h"
 
 enum {
 	REPLY_SPENT_BYTES = 4096,    /* from here on a reply counts as memory of its client */

@@ -3,8 +3,7 @@
  */
 #include <string.h>
 
-#include "request/rules.h"
-#include "worker.h"
+#include "request/request.h"
 
 bool rules_read(struct worker *w, const void *text, uint32_t len, struct permissions *ret)
 {

@@ -7,22 +7,16 @@
  *
  * Invariant: each request gets the reply that it would have got alone.
  */
-#include "request/run.h"
+#include "request/request.h"
 
 #include <string.h>
 
 #include "bulkhead/base/clock.h"
-#include "bulkhead/command/transaction.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/memory.h"
-#include "bulkhead/store/tx.h"
-#include "blocking/waiters.h"
-#include "causal_state.h"
-#include "request/links.h"
-#include "request/ownership.h"
-#include "request/reply.h"
-#include "request/steps.h"
-#include "wal/log.h"
+#include "blocking/blocking.h"
+#include "worker-local.h"
+#include "wal/wal.h"
 
 enum { MUCH_WORK_BYTES = 8192 };
 enum { SHARED_FLAGS = REQUEST_MAY_DEBUG | REQUEST_NO_TOUCH };

@@ -24,15 +24,9 @@
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/memory.h"
-#include "crossshard/fence.h"
-#include "request/calls.h"
-#include "request/ownership.h"
-#include "request/placed.h"
-#include "request/publish.h"
-#include "request/script.h"
-#include "request/steps.h"
-#include "wal/log.h"
-#include "worker.h"
+#include "crossshard/crossshard.h"
+#include "request/request.h"
+#include "wal/wal.h"
 
 /* Between two looks at what may end a script from outside; and what it gets to end by itself when
  * its worker is to stop. */

@@ -1,14 +1,10 @@
-#include "request/search_host.h"
+#include "request/request.h"
 
 #include <errno.h>
 #include <unistd.h>
 
 #include "bulkhead/base/log.h"
-#include "bulkhead/search/changes/source.h"
 #include "bulkhead/net/loop.h"
-#include "request/index_commands.h"
-#include "request/search_places.h"
-#include "worker.h"
 
 enum {
 	READ_BYTES = 64 << 10,

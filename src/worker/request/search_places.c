@@ -20,7 +20,7 @@
  * Invariant: a transaction with an early search commits only at the version that an attempt before
  * that search has found. So it overwrites no document in a state that the search has not seen.
  */
-#include "request/search_places.h"
+#include "request/request.h"
 
 #include <sys/param.h>
 
@@ -30,18 +30,15 @@
 #include "bulkhead/base/num.h"
 #include "bulkhead/base/scratch.h"
 #include "bulkhead/search/changes/overlay.h"
-#include "bulkhead/search/changes/source.h"
 #include "bulkhead/command/arg.h"
 #include "bulkhead/command/observer.h"
 #include "bulkhead/command/run.h"
 #include "bulkhead/command/search_place.h"
-#include "bulkhead/command/transaction.h"
 #include "bulkhead/crdt/wire.h"
 #include "bulkhead/ipc/searchpage.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/keyspace.h"
 #include "bulkhead/store/memory.h"
-#include "request/index_args.h"
 
 #define REFUSED "EXECABORT Transaction discarded because "
 #define ERR_TOO_LARGE \

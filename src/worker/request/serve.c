@@ -3,7 +3,7 @@
  *   load (private copy, validated once) → tx_begin → handler → reply record → positions → tx_commit
  * → publish
  *
- * Short requests repeat the handler and the reply record within one transaction (request/run.h).
+ * Short requests repeat the handler and the reply record within one transaction (request/run.c).
  *
  * The reply is written behind reply_tail before the commit, where nobody looks; the commit makes
  * effects, position and reply tail permanent together; publishing comes after it. So a kill at any
@@ -20,30 +20,15 @@
 #include "bulkhead/base/list.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/command/overtaken.h"
-#include "bulkhead/command/transaction.h"
 #include "bulkhead/store/keyspace.h"
 #include "bulkhead/store/mutate.h"
-#include "bulkhead/store/tx.h"
 #include "bulkhead/mesh/page.h"
-#include "blocking/narrowed.h"
-#include "blocking/waiters.h"
-#include "causal_state.h"
-#include "crossshard/fence.h"
-#include "memory/room.h"
-#include "request/blob.h"
-#include "request/calls.h"
-#include "request/link_set.h"
-#include "request/links.h"
-#include "request/messages.h"
-#include "request/ownership.h"
-#include "request/placed.h"
-#include "request/publish.h"
-#include "request/rules.h"
-#include "request/run.h"
-#include "request/serve.h"
-#include "request/steps.h"
-#include "wal/log.h"
-#include "worker.h"
+#include "blocking/blocking.h"
+#include "worker-local.h"
+#include "crossshard/crossshard.h"
+#include "memory/memory.h"
+#include "request/request.h"
+#include "wal/wal.h"
 
 /* A client sees this only if the slow script ended while its proxy withdrew the request. After an
  * outage it has had its error already. */

@@ -1,21 +1,15 @@
 /* The steps before and after a handler, shared by requests, scripts and two-phase commit. */
-#include "request/steps.h"
+#include "request/request.h"
 
 #include <string.h>
 
 #include "bulkhead/base/clock.h"
-#include "bulkhead/command/transaction.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/post.h"
-#include "bulkhead/store/tx.h"
 #include "bulkhead/store/upkeep.h"
-#include "blocking/waiters.h"
-#include "memory/room.h"
-#include "request/calls.h"
-#include "request/links.h"
-#include "request/reply.h"
-#include "worker.h"
+#include "blocking/blocking.h"
+#include "memory/memory.h"
 
 enum {
 	TABLE_BLOCKS_MAX = 64,      /* that tables may take when they grow */

@@ -33,9 +33,9 @@
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/log/unsynced.h"
 #include "bulkhead/store/tx.h"
-#include "request/links.h"
+#include "request/request.h"
 #include "wal/log-local.h"
-#include "wal/log.h"
+#include "wal/wal.h"
 
 enum {
 	AWAIT_NS = 200000,

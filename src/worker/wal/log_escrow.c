@@ -12,7 +12,7 @@
 #include "bulkhead/log/names.h"
 #include "bulkhead/store/tx.h"
 #include "wal/log-local.h"
-#include "wal/log.h"
+#include "wal/wal.h"
 
 #define FILE_NAME LOG_DIR "/" ESCROW_NAME
 /* Places in it, as log_try_apply() knows them. */

@@ -8,7 +8,7 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/procfd.h"
 #include "wal/log-local.h"
-#include "wal/log.h"
+#include "wal/wal.h"
 
 enum { POLL_MS = 100 };
 

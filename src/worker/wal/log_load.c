@@ -26,10 +26,9 @@
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/log/recovery.h"
 #include "bulkhead/store/tx.h"
-#include "memory/budget.h"
+#include "memory/memory.h"
 #include "wal/log-local.h"
-#include "wal/log.h"
-#include "wal/spill_file.h"
+#include "wal/wal.h"
 
 enum {
 	WAIT_NS = 1000000,

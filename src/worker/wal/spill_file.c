@@ -4,7 +4,7 @@
  *
  * Invariant: a worker asks for its own file only after that rollback. The supervisor may drop the
  * predecessor's file then, and opening the same one empties it. */
-#include "wal/spill_file.h"
+#include "wal/wal.h"
 
 #include <sys/mman.h>
 #include <sysexits.h>

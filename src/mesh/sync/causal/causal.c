@@ -4,18 +4,9 @@
 #include "sync/causal/causal.h"
 
 #include "bulkhead/base/mem.h"
-#include "sync/causal/cuts.h"
-#include "sync/causal/gate.h"
-#include "sync/causal/library_set.h"
-#include "sync/causal/log.h"
-#include "sync/causal/pending.h"
-#include "sync/causal/replace.h"
-#include "sync/held.h"
-#include "sync/prefix/intake.h"
-#include "sync/prefix/redo.h"
-#include "sync/report.h"
-#include "sync/rounds.h"
-#include "transport/channel.h"
+#include "sync/sync.h"
+#include "sync/prefix/prefix.h"
+#include "transport/transport.h"
 #include "util/containers.h"
 
 /* A round wakes every worker twice and sends a cut to every peer, so rounds are spaced. */

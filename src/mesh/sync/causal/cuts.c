@@ -8,14 +8,11 @@
  *
  * Invariant: asks are numbered upwards, and no cut answers an ask that was not sent.
  */
-#include "sync/causal/cuts.h"
+#include "sync/causal/causal.h"
 
 #include "bulkhead/base/mem.h"
-#include "sync/causal/library_set.h"
-#include "sync/causal/pending.h"
-#include "sync/causal/replace.h"
-#include "sync/repair.h"
-#include "transport/connection.h"
+#include "sync/sync.h"
+#include "transport/transport.h"
 #include "util/containers.h"
 
 /* In the queue, each is followed by a section. */

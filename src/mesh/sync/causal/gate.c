@@ -18,16 +18,14 @@
  * Invariant: in state MESH_GATE_OPEN there are no unverified writes. Unless the gate was forced
  * open, writes are merged outside a round only after a round has closed it on their shard.
  */
-#include "sync/causal/gate.h"
+#include "sync/causal/causal.h"
 
 #include <inttypes.h>
 
-#include "membership/members.h"
-#include "sync/causal/log.h"
-#include "sync/causal/pending.h"
-#include "sync/spool.h"
+#include "membership/membership.h"
+#include "sync/sync.h"
 #include "util/containers.h"
-#include "util/events.h"
+#include "util/util.h"
 
 /* Returns the shards that are not lost, if some are and these are consistent; otherwise 0. */
 static uint64_t find_spared(const struct mesh *m)

@@ -1,4 +1,4 @@
-#include "sync/causal/library_set.h"
+#include "sync/causal/causal.h"
 
 static void assign(struct buf *to, struct slice set)
 {

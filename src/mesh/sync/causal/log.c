@@ -4,12 +4,10 @@
  * Invariant: unless the gate is closed, the shards hold the cut in `cut`, and besides it only
  * writes that this node made as the primary of that term.
  */
-#include "sync/causal/log.h"
+#include "sync/causal/causal.h"
 
 #include "bulkhead/crdt/delta.h"
-#include "sync/causal/library_set.h"
-#include "sync/causal/replace.h"
-#include "sync/prefix/load.h"
+#include "sync/prefix/prefix.h"
 
 const struct queued_cut *cut_queue_first(const struct cut_queue *q)
 {

@@ -2,15 +2,11 @@
  *
  * Invariant: an item reaches a worker in a round, or else it is noted as unverified.
  */
-#include "sync/causal/pending.h"
+#include "sync/causal/causal.h"
 
-#include "sync/causal/cuts.h"
-#include "sync/causal/replace.h"
-#include "sync/held.h"
-#include "sync/prefix/intake.h"
-#include "sync/prefix/redo.h"
-#include "sync/repair.h"
-#include "transport/channel.h"
+#include "sync/sync.h"
+#include "sync/prefix/prefix.h"
+#include "transport/transport.h"
 #include "util/containers.h"
 
 /* Reads the writes that a delta or a state adds; both have been checked. */

@@ -17,14 +17,13 @@
  *
  * Invariant: `fed` is empty for a partition that is due, and no cut is reached while there is one.
  */
-#include "sync/causal/replace.h"
+#include "sync/causal/causal.h"
 
 #include "bulkhead/crdt/delta.h"
 #include "bulkhead/crdt/relocate.h"
-#include "sync/causal/log.h"
-#include "sync/prefix/redo.h"
-#include "transport/connection.h"
-#include "util/events.h"
+#include "sync/prefix/prefix.h"
+#include "transport/transport.h"
+#include "util/util.h"
 
 bool replace_blocks(const struct mesh *m, unsigned p)
 {

@@ -14,20 +14,18 @@
  * Invariant: a partition is replaced only by a peer's copy for which `saved` has the digest. So
  * every write that leaves the data is in a durable file.
  */
-#include "sync/diverged/divergence.h"
+#include "sync/diverged/diverged.h"
 
 #include <inttypes.h>
 
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/mesh/unsent.h"
-#include "membership/reach.h"
-#include "membership/unawaited.h"
+#include "membership/membership.h"
 #include "state/lookup.h"
-#include "sync/diverged/terms.h"
-#include "sync/repair.h"
-#include "transport/channel.h"
-#include "util/events.h"
+#include "sync/sync.h"
+#include "transport/transport.h"
+#include "util/util.h"
 
 /* A delta without operations may be on its way to the primary, which still takes it. */
 enum { SETTLE_US = TICK_US };

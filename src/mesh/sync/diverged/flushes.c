@@ -6,12 +6,11 @@
  *   primary gives them a version above their removals. In cluster mode it does so after any flush
  *   from before its latest new link or change of primaries, since its own keys remain.
  */
-#include "sync/diverged/flushes.h"
+#include "sync/diverged/diverged.h"
 
 #include "bulkhead/mesh/unsent.h"
 #include "bulkhead/store/catalog.h"
-#include "sync/definitions.h"
-#include "sync/diverged/terms.h"
+#include "sync/sync.h"
 
 static struct slice flush_name(bool of_search)
 {

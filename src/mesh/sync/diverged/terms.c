@@ -6,12 +6,11 @@
  * Invariant: a vector with a term has no write of an earlier term but those that the term's primary
  * had before it wrote. Deltas without operations are the exception.
  */
-#include "sync/diverged/terms.h"
+#include "sync/diverged/diverged.h"
 
 #include "bulkhead/mesh/unsent.h"
-#include "membership/forms.h"
-#include "membership/reach.h"
-#include "transport/channel.h"
+#include "membership/membership.h"
+#include "transport/transport.h"
 
 bool terms_apply(const struct mesh *m)
 {

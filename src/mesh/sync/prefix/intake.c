@@ -10,24 +10,16 @@
  * Invariant: unless the node is torn, a write of its history reaches a worker only in a round or
  * from the redo file.
  */
-#include "sync/prefix/intake.h"
+#include "sync/prefix/prefix.h"
 
 #include "bulkhead/base/panic.h"
 #include "bulkhead/mesh/file.h"
 #include "bulkhead/store/gate.h"
-#include "membership/reach.h"
+#include "membership/membership.h"
 #include "state/causal.h"
-#include "sync/held.h"
-#include "sync/prefix/integrity.h"
-#include "sync/prefix/load.h"
-#include "sync/prefix/peer_cuts.h"
-#include "sync/prefix/redo.h"
-#include "sync/prefix/sizes.h"
-#include "sync/repair.h"
-#include "sync/rounds.h"
-#include "sync/spool.h"
-#include "transport/channel.h"
-#include "util/events.h"
+#include "sync/sync.h"
+#include "transport/transport.h"
+#include "util/util.h"
 
 void intake_open(struct mesh *m)
 {

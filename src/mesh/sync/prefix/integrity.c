@@ -12,11 +12,11 @@
  *
  * Invariant: the table says WHOLE only if the WALs have a cut.
  */
-#include "sync/prefix/integrity.h"
+#include "sync/prefix/prefix.h"
 
 #include "bulkhead/mesh/torn.h"
-#include "transport/channel.h"
-#include "util/events.h"
+#include "transport/transport.h"
+#include "util/util.h"
 
 void integrity_set(struct mesh *m, enum data_state state)
 {

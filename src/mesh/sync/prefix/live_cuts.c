@@ -3,10 +3,10 @@
  *
  * Invariant: `latest` is a cut and never goes back. The earlier cuts ascend to it.
  */
-#include "sync/prefix/live_cuts.h"
+#include "sync/prefix/prefix.h"
 
 #include "bulkhead/base/panic.h"
-#include "transport/channel.h"
+#include "transport/transport.h"
 
 struct backlog_section {
 	uint64_t lsn, position;

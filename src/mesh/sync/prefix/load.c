@@ -11,17 +11,14 @@
  *
  * Invariant: no partition changes before the segment is durable and the member file says LOADING.
  */
-#include "sync/prefix/load.h"
+#include "sync/prefix/prefix.h"
 
 #include "bulkhead/base/panic.h"
-#include "bulkhead/crdt/copy.h"
 #include "state/causal.h"
 #include "state/lookup.h"
-#include "sync/prefix/integrity.h"
-#include "sync/prefix/segment.h"
-#include "sync/records.h"
-#include "transport/channel.h"
-#include "util/events.h"
+#include "sync/sync.h"
+#include "transport/transport.h"
+#include "util/util.h"
 
 enum {
 	RETRY_US = 4 * TICK_US,

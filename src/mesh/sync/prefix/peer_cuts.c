@@ -10,12 +10,12 @@
  *
  * Invariant: `held.safe` is a union of cuts, which is a cut, and `fed` includes it.
  */
-#include "sync/prefix/peer_cuts.h"
+#include "sync/prefix/prefix.h"
 
-#include "membership/reach.h"
+#include "membership/membership.h"
 #include "state/lookup.h"
-#include "sync/diverged/terms.h"
-#include "transport/channel.h"
+#include "sync/diverged/diverged.h"
+#include "transport/transport.h"
 
 /* Between two requests to a peer; and between those that nothing but time calls for. */
 enum { ASK_US = 2 * BATCH_US, REFRESH_US = 4 * TICK_US };

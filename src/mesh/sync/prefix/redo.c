@@ -7,15 +7,11 @@
  * Invariant: a segment ends only when all that precedes it is durable in the WALs. So after any
  * crash, the last segment that has an end is all that has to be loaded.
  */
-#include "sync/prefix/redo.h"
+#include "sync/prefix/prefix.h"
 
 #include "bulkhead/base/panic.h"
-#include "sync/held.h"
-#include "sync/prefix/integrity.h"
-#include "sync/prefix/load.h"
-#include "sync/prefix/segment.h"
-#include "sync/records.h"
-#include "transport/channel.h"
+#include "sync/sync.h"
+#include "transport/transport.h"
 
 enum { RECORD_BYTES = 16 * CHUNK_BYTES };
 

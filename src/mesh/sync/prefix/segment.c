@@ -1,4 +1,4 @@
-#include "sync/prefix/segment.h"
+#include "sync/prefix/prefix.h"
 
 #include "bulkhead/crdt/round.h"
 

@@ -1,6 +1,6 @@
 /* Tells a replica how much data its primary has. A load drops the old data first, so a replica that
  * is too small for the new data must not begin one. */
-#include "sync/prefix/sizes.h"
+#include "sync/prefix/prefix.h"
 
 #include "bulkhead/ipc/clockpage.h"
 

@@ -217,7 +217,7 @@ void overlay_write_needed_key(struct arg key, struct buf *out)
 	put_word(out, key);
 }
 
-/* ---- the snapshot's records (snapshot_log.h) ---- */
+/* ---- the snapshot's records (snapshot_log.c) ---- */
 
 /* Sets the document from the image. Returns false if a path takes too much work. */
 static bool project(struct overlay *o, const struct projection *p, uint32_t omitted_names,

@@ -5,7 +5,7 @@
 #include "bulkhead/search/changes/reader.h"
 #include "bulkhead/store/catalog.h"
 #include "protocol.h"
-#include "snapshot_log.h"
+#include "changes.h"
 
 /* A definition that shard 0 has. The masks have a bit per shard. */
 struct followed {

@@ -1,11 +1,9 @@
-#include "source/indexes.h"
+#include "source/source-local.h"
 
 #include <stdlib.h>
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/search/changes/prefix_filter.h"
-#include "protocol.h"
-#include "sorted.h"
 
 struct prefix {
 	struct arg text;

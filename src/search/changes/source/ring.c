@@ -1,6 +1,6 @@
 /* An entry is a 32-bit length and the name, padded to 4 bytes. It never wraps: the length WRAP
  * sends the reader to the beginning. */
-#include "source/ring.h"
+#include "source/source-local.h"
 
 #include <sys/param.h>
 

@@ -2,14 +2,13 @@
  *
  * Invariant: an open snapshot has a record of every indexed key that has changed since. One that
  * cannot have it is closed, because a write never waits or fails for a search. */
-#include "source/snapshots.h"
+#include "source/source-local.h"
 
 #include <sys/param.h>
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/hash.h"
 #include "bulkhead/search/schema/arguments.h"
-#include "protocol.h"
 
 enum {
 	OPEN_MAX = 4096,

@@ -1,4 +1,4 @@
-#include "source/versions.h"
+#include "source/source-local.h"
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/scratch.h"

@@ -3,7 +3,7 @@
  * A field of the schema needs no LOAD. As in Redis, it then appears in the reply too, and in lower
  * case if it is SORTABLE without UNF. A later LOAD gives its original value.
  */
-#include "aggregate/plan.h"
+#include "aggregate/aggregate.h"
 
 struct binder {
 	struct plan *plan;

@@ -1,9 +1,5 @@
 /* FT.AGGREGATE, as the phases of a request. */
-#include "aggregate/command.h"
-
-#include "aggregate/cursors.h"
-#include "aggregate/grouping.h"
-#include "aggregate/paging.h"
+#include "aggregate/aggregate.h"
 
 static struct aggregate *aggregate_of(struct search_request *r)
 {

@@ -3,7 +3,7 @@
  *
  * A page is made without the table's lock. Its cursor is busy meanwhile: other commands do not
  * find it, and only its reader frees it. */
-#include "aggregate/cursors.h"
+#include "aggregate/aggregate.h"
 
 #include <inttypes.h>
 #include <pthread.h>
@@ -14,7 +14,6 @@
 #include "bulkhead/base/num.h"
 #include "bulkhead/base/rand.h"
 #include "bulkhead/resp/writer.h"
-#include "aggregate/paging.h"
 
 enum {
 	AHEAD_SHARE = 8, /* of the free memory, which one position may take */

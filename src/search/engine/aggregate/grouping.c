@@ -1,13 +1,11 @@
 /* Matches come by id, which depends on the shards. So only reducers that do not depend on the order
  * run here, and at the end the groups get the order of their first keys, as in pipeline.c. */
-#include "aggregate/grouping.h"
+#include "aggregate/aggregate.h"
 
 #include <stdlib.h>
 
 #include "bulkhead/base/hash.h"
 #include "index/index.h"
-#include "index/keys.h"
-#include "index/sort_value.h"
 
 enum { RECENT_SLOTS = 1024, RECENT_KEYS_MAX = 3 };
 

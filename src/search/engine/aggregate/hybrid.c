@@ -1,14 +1,13 @@
 /* FT.HYBRID ranks the documents twice, by a text query and by a vector, and fuses the top of each
  * ranking. Both matches run under one lock of the index, and so see the same documents. The fused
  * hits, best first, then pass through the steps of an aggregation. */
-#include "aggregate/hybrid.h"
+#include "aggregate/aggregate.h"
 
 #include <math.h>
 #include <stdlib.h>
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/resp/writer.h"
-#include "command/profile.h"
 
 struct fused {
 	struct record *record;

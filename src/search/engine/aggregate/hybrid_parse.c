@@ -9,7 +9,7 @@
 #include <float.h>
 #include <sys/param.h>
 
-#include "aggregate/hybrid.h"
+#include "aggregate/aggregate.h"
 #include "bulkhead/base/num.h"
 
 enum { DEFAULT_K = 10, DEFAULT_WINDOW = 20, DEFAULT_CONSTANT = 60 };

@@ -1,4 +1,4 @@
-#include "aggregate/memory.h"
+#include "aggregate/aggregate.h"
 
 #include "bulkhead/base/mem.h"
 

@@ -7,11 +7,10 @@
  * keys that are left over.
  *
  * Invariant: the position changes only when a page is sent. A failed read can be repeated. */
-#include "aggregate/paging.h"
+#include "aggregate/aggregate.h"
 
 #include <sys/param.h>
 
-#include "bulkhead/search/engine/cursors.h"
 #include "index/index.h"
 
 enum { AHEAD_SHARE = 16 };

@@ -1,11 +1,9 @@
 /* Reads the steps of FT.AGGREGATE. Their names are resolved later (bind.c), because the query can
  * yield some, and it depends on options that may come last. */
-#include "aggregate/plan.h"
+#include "aggregate/aggregate.h"
 
 #include <ctype.h>
 #include <inttypes.h>
-
-#include "bulkhead/search/engine/cursors.h"
 
 struct parser {
 	struct plan *plan;

@@ -5,7 +5,7 @@
  * Hits come in an order that depends only on the data. Groups keep the order of their first rows,
  * and sorting is stable. So the reply does not depend on the shard count.
  */
-#include "aggregate/pipeline.h"
+#include "aggregate/aggregate.h"
 
 #include <inttypes.h>
 

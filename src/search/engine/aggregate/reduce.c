@@ -1,6 +1,6 @@
 /* All reducers but COUNT and FIRST_VALUE skip missing values, and the numeric ones skip whatever is
  * not a number. QUANTILE is exact, where Redis estimates. */
-#include "aggregate/reduce.h"
+#include "aggregate/aggregate.h"
 
 #include <math.h>
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-#include "aggregate/reply.h"
+#include "aggregate/aggregate.h"
 
 #include "bulkhead/base/panic.h"
 #include "bulkhead/resp/writer.h"

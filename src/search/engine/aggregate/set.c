@@ -1,4 +1,4 @@
-#include "aggregate/set.h"
+#include "aggregate/aggregate.h"
 
 #include <math.h>
 

@@ -1,5 +1,5 @@
 /* Heapsort, because it bounds the memory and can stop at a timeout. */
-#include "aggregate/sort.h"
+#include "aggregate/aggregate.h"
 
 /* A missing value comes last in either direction. */
 static int compare(const struct step *step, const struct expr_value *a, const struct expr_value *b)

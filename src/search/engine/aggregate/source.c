@@ -1,10 +1,9 @@
 /* Turns a hit into a row. */
-#include "aggregate/pipeline.h"
+#include "aggregate/aggregate.h"
 
 #include <math.h>
 
 #include "bulkhead/search/schema/values.h"
-#include "text/fold.h"
 
 static void *take(struct pipeline *p, size_t bytes)
 {

@@ -1,4 +1,4 @@
-#include "aggregate/terms.h"
+#include "aggregate/aggregate.h"
 
 #include "bulkhead/search/schema/values.h"
 

@@ -5,7 +5,7 @@
  * distinct query words in it. A summary has the best passages in the order of the text, each with
  * some context. The distances and the places of the cuts are those of Redis, since programs and
  * their tests compare the results. */
-#include "command/excerpt.h"
+#include "command/command.h"
 
 #include <ctype.h>
 #include <stdlib.h>

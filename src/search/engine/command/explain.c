@@ -3,7 +3,7 @@
 #include <inttypes.h>
 
 #include "bulkhead/resp/writer.h"
-#include "command/request.h"
+#include "command/command.h"
 
 struct printer {
 	struct search_request *request;

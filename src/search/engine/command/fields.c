@@ -1,7 +1,7 @@
 /* Which fields of the index a request reads. While FT.ALTER adds some, it waits only for these. */
 #include <sys/param.h>
 
-#include "command/request.h"
+#include "command/command.h"
 
 const struct schema_field *request_use_field(struct search_request *r, struct arg name)
 {

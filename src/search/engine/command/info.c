@@ -2,8 +2,7 @@
  * position. Bulkhead's own figures come last. Those of structures that it lacks are 0. */
 #include "bulkhead/resp/writer.h"
 #include "index/index.h"
-#include "text/dictionary.h"
-#include "text/index.h"
+#include "text/text.h"
 
 /* A map whose head is written at its end. In RESP2 it can also have flags without a value. */
 struct map {

@@ -1,5 +1,5 @@
 /* The options that FT.SEARCH and FT.AGGREGATE share. */
-#include "command/request.h"
+#include "command/command.h"
 
 static bool read_parameters(struct search_request *r, struct arguments *a)
 {

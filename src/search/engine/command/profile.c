@@ -1,6 +1,6 @@
 /* Tools read the profile by its labels, and some by position, so both are those of Redis. Redis 8.4
  * has renamed two labels, and an iterator has them under both names. */
-#include "command/profile.h"
+#include "command/command.h"
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/resp/writer.h"

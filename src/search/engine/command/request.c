@@ -1,10 +1,9 @@
 /* The phases of a request. */
-#include "command/request.h"
+#include "command/command.h"
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/resp/writer.h"
-#include "command/profile.h"
 #include "index/index.h"
 
 static const struct request_ops *const commands[] = {

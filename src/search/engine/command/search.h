@@ -2,7 +2,7 @@
 #ifndef BULKHEAD_SEARCH_ENGINE_COMMAND_SEARCH_H
 #define BULKHEAD_SEARCH_ENGINE_COMMAND_SEARCH_H
 
-#include "command/excerpt.h"
+#include "command/command.h"
 
 /* A named value of each result. */
 struct column {

@@ -7,7 +7,7 @@
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/search/schema/expr.h"
 #include "command/search.h"
-#include "index/sort_value.h"
+#include "index/index.h"
 
 static void write_word(struct search *s, struct arg word)
 {

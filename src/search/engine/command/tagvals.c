@@ -1,8 +1,8 @@
 /* FT.TAGVALS. */
 #include "bulkhead/resp/writer.h"
-#include "command/request.h"
+#include "command/command.h"
 #include "index/index.h"
-#include "text/dictionary.h"
+#include "text/text.h"
 
 struct tagvals {
 	struct search_request request;

@@ -1,5 +1,5 @@
 /* Where the values of a hit come from: its record, or the content that the shards supply. */
-#include "command/request.h"
+#include "command/command.h"
 
 struct request_source request_select(struct search_request *r, struct arg name)
 {

@@ -1,6 +1,5 @@
 /* The iterators that walk all documents: `*`, a negation and an optional clause. */
-#include "eval/evaluation.h"
-#include "index/bitmap.h"
+#include "eval/eval.h"
 
 struct all {
 	struct iterator base;

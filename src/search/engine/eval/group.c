@@ -2,7 +2,7 @@
  * rounding does not depend on document ids. */
 #include "bulkhead/base/mem.h"
 #include "eval/iterator.h"
-#include "text/positions.h"
+#include "text/text.h"
 
 /* A wider union keeps its children in a heap. */
 enum { NARROW_UNION_MAX = 12 };

@@ -3,7 +3,7 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/panic.h"
-#include "eval/ranking.h"
+#include "eval/eval.h"
 
 /* The iterators of a query, or of the filter of a KNN. */
 struct matcher {

@@ -2,8 +2,7 @@
 #include <math.h>
 #include <stdlib.h>
 
-#include "eval/evaluation.h"
-#include "index/bitmap.h"
+#include "eval/eval.h"
 
 /* A graph search asks about some hundred documents if most pass the filter. That is cheaper than a
  * list of all that pass, if those are at least BROAD_MATCHES_MIN and one in BROAD_SHARE. */

@@ -1,4 +1,4 @@
-#include "eval/probe.h"
+#include "eval/eval.h"
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/mem.h"

@@ -6,9 +6,7 @@
  * those tests have cost about as much. */
 #include <stdlib.h>
 
-#include "eval/evaluation.h"
-#include "index/bitmap.h"
-#include "index/geo.h"
+#include "eval/eval.h"
 
 enum {
 	NUMBERS_PER_TEST = 64, /* gathered in the time of one test of a record */

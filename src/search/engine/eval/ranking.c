@@ -1,8 +1,6 @@
-#include "eval/ranking.h"
+#include "eval/eval.h"
 
 #include <math.h>
-
-#include "index/keys.h"
 
 enum { RADIX_SORT_COUNT_MIN = 1024 };
 

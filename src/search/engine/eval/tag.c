@@ -1,6 +1,5 @@
 /* Iterators over the documents under one key of a tree: a tag, or a missing field. */
-#include "eval/evaluation.h"
-#include "text/dictionary.h"
+#include "eval/eval.h"
 
 struct run {
 	struct iterator base;

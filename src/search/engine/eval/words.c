@@ -4,7 +4,7 @@
 #include <math.h>
 #include <stdlib.h>
 
-#include "eval/evaluation.h"
+#include "eval/eval.h"
 
 struct member {
 	uint32_t doc, hit;

@@ -12,7 +12,6 @@
  * Invariant: wherever a transfer fails, index_clear() can free what has been loaded. */
 #include "bulkhead/search/vector/index.h"
 #include "image/stream.h"
-#include "index/bitmap.h"
 #include "index/index.h"
 #include "text/index-local.h"
 

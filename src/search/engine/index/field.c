@@ -1,14 +1,9 @@
-#include "index/field.h"
+#include "index/index.h"
 
 #include <ctype.h>
 
-#include "bulkhead/base/mem.h"
 #include "bulkhead/search/vector/index.h"
-#include "index/geo.h"
-#include "text/dictionary.h"
-#include "text/fold.h"
-#include "text/index.h"
-#include "text/survey.h"
+#include "text/text.h"
 
 enum { FAILED_KEY_BYTES_MAX = 1024 };
 

@@ -1,5 +1,5 @@
 /* A key is the upper 12 bits of the latitude, the longitude, and the lower 20 of the latitude. */
-#include "index/geo.h"
+#include "index/index.h"
 
 #include <math.h>
 

@@ -2,9 +2,7 @@
 #include "index/index.h"
 
 #include "bulkhead/search/vector/index.h"
-#include "index/sort_value.h"
-#include "text/dictionary.h"
-#include "text/index.h"
+#include "text/text.h"
 
 static void adopt_schema(struct search_index *index, struct schema *s, uint32_t known_fields)
 {

@@ -1,7 +1,6 @@
-#include "index/sort_value.h"
+#include "index/index.h"
 
-#include "index/keys.h"
-#include "text/fold.h"
+#include "text/text.h"
 
 void sort_value_read(struct sort_value *v, const struct schema *s, const struct schema_field *f,
 		     const struct record *record)

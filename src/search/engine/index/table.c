@@ -1,9 +1,7 @@
-#include "index/table.h"
+#include "index/index.h"
 
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/panic.h"
-#include "index/bitmap.h"
-#include "index/keys.h"
 
 enum { LARGE_BYTES = 16 << 10 };
 

@@ -1,10 +1,7 @@
 /* Invariant: between operations no node is full or empty, and each but the root has at least
  * SLOTS_MIN pairs. A parent restores that for its child on the way back from a change. */
-#include "index/tree.h"
+#include "index/index.h"
 
-#include <string.h>
-
-#include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
 
 enum { SLOTS_MIN = TREE_SLOTS * 3 / 8 };

@@ -8,9 +8,7 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/search/vector/index.h"
 #include "index/index.h"
-#include "index/sort_value.h"
-#include "text/index.h"
-#include "text/survey.h"
+#include "text/text.h"
 
 /* The working memory for a larger document is freed after the write. */
 enum { KEPT_BYTES_MAX = 64 << 10 };

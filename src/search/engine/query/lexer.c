@@ -3,7 +3,7 @@
 
 #include <ctype.h>
 
-#include "text/analyzer.h"
+#include "text/text.h"
 
 static uint8_t byte_at(struct arg text, uint32_t at)
 {

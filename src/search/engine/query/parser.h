@@ -10,7 +10,7 @@
 
 #include "query/lexer.h"
 #include "query/query.h"
-#include "text/analyzer.h"
+#include "text/text.h"
 
 struct query_parser {
 	const struct schema *schema;

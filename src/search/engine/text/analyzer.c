@@ -1,13 +1,11 @@
-#include "text/analyzer.h"
+#include "text/text.h"
 
 #include <errno.h>
 #include <libstemmer.h>
 #include <stdlib.h>
 #include <utf8proc.h>
 
-#include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
-#include "text/fold.h"
 
 /* Anything longer is not a word of a language, and some stemmers take quadratic time. */
 enum { STEMMED_BYTES_MAX = 256 };

@@ -1,12 +1,10 @@
 /* A hash table finds whole words, and sorted lists find prefixes and infixes. A word is one
  * allocation: the value, the entry of the hash table, and the struct lexicon_word. */
-#include "text/dictionary.h"
+#include "text/text.h"
 
 #include <sys/param.h>
 
 #include "bulkhead/base/hash.h"
-#include "text/heap_bytes.h"
-#include "text/lexicon.h"
 
 enum {
 	BUCKETS_MIN = 8,

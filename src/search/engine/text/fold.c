@@ -1,4 +1,4 @@
-#include "text/fold.h"
+#include "text/text.h"
 
 #include <utf8proc.h>
 

@@ -2,11 +2,8 @@
 #ifndef BULKHEAD_SEARCH_ENGINE_TEXT_INDEX_LOCAL_H
 #define BULKHEAD_SEARCH_ENGINE_TEXT_INDEX_LOCAL_H
 
-#include "text/analyzer.h"
-#include "text/dictionary.h"
+#include "text/text.h"
 #include "text/fields.h"
-#include "text/index.h"
-#include "text/postings.h"
 
 /* Weights are whole thousandths, so that their sums do not depend on the order of the writes. */
 #define WEIGHT_ONE 1000.0

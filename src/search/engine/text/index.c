@@ -9,9 +9,8 @@
 
 #include "bulkhead/base/bytes.h"
 #include "bulkhead/base/fault.h"
-#include "bulkhead/base/mem.h"
 #include "text/index-local.h"
-#include "text/survey.h"
+#include "text/text.h"
 
 enum {
 	VALUE_DISTANCE = 100, /* between the values of one field, so that no phrase spans two */

@@ -1,9 +1,8 @@
-#include "text/lexicon.h"
+#include "text/text.h"
 
 #include <sys/param.h>
 
 #include "bulkhead/base/panic.h"
-#include "text/heap_bytes.h"
 
 enum {
 	HEAD_BYTES = 4,

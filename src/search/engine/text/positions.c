@@ -1,10 +1,8 @@
-#include "text/positions.h"
+#include "text/text.h"
 
 #include <math.h>
 #include <stdlib.h>
 #include <sys/param.h>
-
-#include "bulkhead/base/mem.h"
 
 enum { CAPACITY_MIN = 32 };
 

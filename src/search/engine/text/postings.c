@@ -1,10 +1,9 @@
-#include "text/postings.h"
+#include "text/text.h"
 
 #include <sys/param.h>
 
 #include "bulkhead/base/bytes.h"
 #include "image/stream.h"
-#include "text/heap_bytes.h"
 
 enum {
 	BLOCK_BYTES = 184, /* a longer block is split, unless it is one posting */

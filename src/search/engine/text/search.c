@@ -4,13 +4,11 @@
  * A word has up to three terms, whose scores add up: itself, its stem as a stem, and its stem as a
  * word. A pattern can have many, so it keeps them in a heap, and it scores as the best of them.
  */
-#include "text/search.h"
+#include "text/text.h"
 
 #include <sys/param.h>
 
-#include "bulkhead/base/mem.h"
 #include "text/index-local.h"
-#include "text/positions.h"
 
 enum { WORD_TERMS_MAX = 3 };
 

@@ -1,8 +1,6 @@
-#include "text/survey.h"
+#include "text/text.h"
 
 #include "bulkhead/base/hash.h"
-#include "bulkhead/base/mem.h"
-#include "text/dictionary.h"
 
 enum {
 	/* With unique words of four letters, collisions hide one in twenty. */

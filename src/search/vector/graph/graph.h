@@ -5,8 +5,7 @@
 #ifndef BULKHEAD_SEARCH_VECTOR_GRAPH_GRAPH_H
 #define BULKHEAD_SEARCH_VECTOR_GRAPH_GRAPH_H
 
-#include "measure.h"
-#include "workspace.h"
+#include "vector.h"
 
 /* walk.c, in a search or a step */
 

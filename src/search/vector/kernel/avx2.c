@@ -1,4 +1,4 @@
-#include "kernel/simd.h"
+#include "kernel/kernel.h"
 
 #if defined(__x86_64__)
 #include <cpuid.h>

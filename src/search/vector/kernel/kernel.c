@@ -1,7 +1,7 @@
 /* The scalar kernels, and the choice among the sets. */
 #include "kernel/kernel.h"
 
-#include "element.h"
+#include "vector.h"
 
 #define SCALAR_KERNELS(name, element, read) \
 	static double dot_##name(const void *a, const void *b, size_t n) \

@@ -1,4 +1,4 @@
-#include "kernel/simd.h"
+#include "kernel/kernel.h"
 
 #if defined(__aarch64__)
 #include <arm_neon.h>

@@ -4,7 +4,7 @@
 #define BULKHEAD_TYPES_FILTER_COMMAND_FILTER_COMMAND_H
 
 #include "bulkhead/resp/writer.h"
-#include "exec/handlers.h"
+#include "exec/exec.h"
 #include "types/common/command/handler.h"
 #include "types/filter/store/mutate_filter.h"
 

@@ -9,9 +9,8 @@
 
 #include "bulkhead/base/fault.h"
 #include "bulkhead/base/num.h"
-#include "cell/conflicts.h"
-#include "object/key.h"
-#include "object/scratch.h"
+#include "cell/cell-local.h"
+#include "object/object-local.h"
 
 /* ---- places ---- */
 

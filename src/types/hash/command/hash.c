@@ -3,10 +3,10 @@
 
 #include "bulkhead/base/num.h"
 #include "bulkhead/resp/writer.h"
-#include "exec/handlers.h"
+#include "exec/exec.h"
 #include "types/hash/command/hash-local.h"
 #include "types/hash/store/mutate_hash.h"
-#include "util/collection_scan.h"
+#include "util/util.h"
 
 /* A request with more fields asks for memory first: for fewer, what the worker keeps ready for any
  * request is enough. */

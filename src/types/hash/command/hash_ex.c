@@ -4,7 +4,7 @@
 
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/unchanged.h"
-#include "exec/handlers.h"
+#include "exec/exec.h"
 #include "types/hash/command/hash-local.h"
 #include "types/hash/store/mutate_hash.h"
 

@@ -1,7 +1,7 @@
 /* Commands on the expiry of a hash's fields: an array with an answer for each field. */
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/unchanged.h"
-#include "exec/handlers.h"
+#include "exec/exec.h"
 #include "types/hash/command/hash-local.h"
 #include "types/hash/store/mutate_hash.h"
 

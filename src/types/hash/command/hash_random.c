@@ -1,7 +1,7 @@
 /* HRANDFIELD. Whatever is asked for, time and memory follow the reply's size. */
 #include "bulkhead/base/mem.h"
 #include "bulkhead/resp/writer.h"
-#include "exec/handlers.h"
+#include "exec/exec.h"
 #include "types/hash/command/hash-local.h"
 
 /* From this share of all fields on, the choice is made among a list of them. */

@@ -1,7 +1,7 @@
 /* A replicated hash: a collection whose cells hold a value and a TTL. */
-#include "cell/change.h"
-#include "collection.h"
-#include "object/key.h"
+#include "cell/cell-local.h"
+#include "crdt-local.h"
+#include "object/object-local.h"
 #include "types/hash/store/mutate_hash.h"
 
 static void put_element(const struct object *o, struct slice member, struct slice value,

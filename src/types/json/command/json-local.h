@@ -15,7 +15,7 @@
 #include "bulkhead/json/path.h"
 #include "bulkhead/json/print.h"
 #include "bulkhead/resp/writer.h"
-#include "exec/handlers.h"
+#include "exec/exec.h"
 #include "types/common/command/handler.h"
 #include "types/json/store/document.h"
 

@@ -33,7 +33,7 @@
 #define BULKHEAD_TYPES_JSON_CRDT_DOCUMENT_LOCAL_H
 
 #include "object/object.h"
-#include "object/scratch.h"
+#include "object/object-local.h"
 #include "types/json/store/records.h"
 #include "bulkhead/base/num.h"
 

@@ -6,7 +6,7 @@
 #include "bulkhead/json/print.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/notify.h"
-#include "object/digest.h"
+#include "object/object-local.h"
 #include "types/json/crdt/document-local.h"
 
 static void drop_metadata(struct object *o)

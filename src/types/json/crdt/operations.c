@@ -10,8 +10,8 @@
 #include "bulkhead/json/parse.h"
 #include "bulkhead/json/print.h"
 #include "bulkhead/store/notify.h"
-#include "cell/conflicts.h"
-#include "object/op.h"
+#include "cell/cell-local.h"
+#include "object/object-local.h"
 #include "types/json/crdt/document-local.h"
 
 /* SET and ADD differ only in their keyspace event. */

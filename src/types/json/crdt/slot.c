@@ -7,7 +7,7 @@
 #include "bulkhead/base/fault.h"
 #include "bulkhead/json/parse.h"
 #include "bulkhead/json/print.h"
-#include "cell/conflicts.h"
+#include "cell/cell-local.h"
 #include "types/json/crdt/document-local.h"
 
 void json_item_encode(struct buf *out, const struct json_item *item)

@@ -7,7 +7,7 @@
  *
  * A part is one node's running total within an epoch. Redis rounds after each increment, which a
  * sum of totals cannot reproduce. So a part has the result that its client was told, and that is
- * the number as long as all parts still have its fingerprint (compare cell/counter.h).
+ * the number as long as all parts still have its fingerprint (compare cell/counter.c).
  */
 #include <float.h>
 #include <math.h>
@@ -16,7 +16,7 @@
 #include "bulkhead/json/number.h"
 #include "bulkhead/json/parse.h"
 #include "bulkhead/json/print.h"
-#include "object/digest.h"
+#include "object/object-local.h"
 #include "object/stamps.h"
 #include "types/json/crdt/document-local.h"
 

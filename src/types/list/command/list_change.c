@@ -1,7 +1,7 @@
 /* Commands that change lists inside: LSET, LINSERT, LREM, LTRIM. */
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/watch.h"
-#include "exec/handlers.h"
+#include "exec/exec.h"
 #include "types/list/command/list_common.h"
 
 void run_lset(struct exec *x)

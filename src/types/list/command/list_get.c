@@ -1,6 +1,6 @@
 /* Commands that look at lists: LLEN, LINDEX, LRANGE, LPOS. */
 #include "bulkhead/resp/writer.h"
-#include "exec/handlers.h"
+#include "exec/exec.h"
 #include "types/list/command/list_common.h"
 
 /* ---- replies ---- */

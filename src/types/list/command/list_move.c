@@ -3,7 +3,7 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/command/may_pop.h"
 #include "bulkhead/resp/writer.h"
-#include "exec/handlers.h"
+#include "exec/exec.h"
 #include "types/list/command/list_common.h"
 
 /* LEFT or RIGHT; answers a syntax error and returns false. */

@@ -1,7 +1,7 @@
 /* Commands that push to the ends of lists, or pop from them. */
 #include "bulkhead/base/num.h"
 #include "bulkhead/resp/writer.h"
-#include "exec/handlers.h"
+#include "exec/exec.h"
 #include "types/list/command/list_common.h"
 
 /* ---- pushing ---- */

@@ -12,7 +12,7 @@
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/store/value.h"
-#include "exec/handlers.h"
+#include "exec/exec.h"
 #include "types/set/command/set_bag.h"
 
 /* Members looked at to estimate what a set takes. */

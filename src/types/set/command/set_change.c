@@ -1,6 +1,6 @@
 /* Commands that change one set, or move a member. */
 #include "bulkhead/store/pack.h"
-#include "exec/handlers.h"
+#include "exec/exec.h"
 #include "types/set/command/set_common.h"
 
 void run_sadd(struct exec *x)

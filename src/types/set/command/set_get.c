@@ -1,9 +1,9 @@
 /* Commands that read one set. */
 #include <sys/param.h>
 
-#include "exec/handlers.h"
+#include "exec/exec.h"
 #include "types/set/command/set_common.h"
-#include "util/collection_scan.h"
+#include "util/util.h"
 
 enum {
 	REPLY_CHECK_BYTES = 64 << 10,

@@ -1,7 +1,7 @@
 /* A replicated set: a collection whose cells have no value. */
-#include "cell/change.h"
-#include "collection.h"
-#include "object/key.h"
+#include "cell/cell-local.h"
+#include "crdt-local.h"
+#include "object/object-local.h"
 #include "types/set/store/mutate_set.h"
 
 static void edit_set(const struct object *o, struct slice member,

@@ -3,7 +3,7 @@
 #include "bulkhead/base/scratch.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/replicated.h"
-#include "exec/handlers.h"
+#include "exec/exec.h"
 #include "types/stream/command/stream_args.h"
 
 enum {

@@ -1,6 +1,6 @@
 /* Commands that make and remove groups and consumers, and XACK. */
 #include "bulkhead/resp/writer.h"
-#include "exec/handlers.h"
+#include "exec/exec.h"
 #include "types/stream/command/stream_args.h"
 
 /* ---- XGROUP ---- */

@@ -1,7 +1,7 @@
 /* Idempotent producers: the options IDMP and IDMPAUTO of XADD, XCFGSET and XIDMPRECORD. */
 #include "bulkhead/base/hash.h"
 #include "bulkhead/resp/writer.h"
-#include "exec/handlers.h"
+#include "exec/exec.h"
 #include "types/stream/command/stream_args.h"
 
 /* ---- XADD ---- */

@@ -3,7 +3,7 @@
  * Redis 8's fields appear only once their feature is used, because clients written for 7.4 reject
  * fields that they do not know. */
 #include "bulkhead/resp/writer.h"
-#include "exec/handlers.h"
+#include "exec/exec.h"
 #include "types/stream/command/stream_args.h"
 
 enum { FULL_COUNT_DEFAULT = 10, GROUP_REPLY_BYTES = 512, CONSUMER_REPLY_BYTES = 256 };

@@ -1,7 +1,7 @@
 /* Commands about what consumers have not acknowledged: XPENDING, XCLAIM, XAUTOCLAIM, XNACK. */
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/tx.h"
-#include "exec/handlers.h"
+#include "exec/exec.h"
 #include "types/stream/command/stream_args.h"
 
 enum { PENDING_REPLY_BYTES = 128 }; /* of one entry, without names */

@@ -11,7 +11,7 @@
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/replicated.h"
 #include "bulkhead/store/tx.h"
-#include "exec/handlers.h"
+#include "exec/exec.h"
 #include "types/stream/command/stream_args.h"
 
 void run_xlen(struct exec *x)

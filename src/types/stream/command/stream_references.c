@@ -2,7 +2,7 @@
  * KEEPREF, DELREF and ACKED of trimming. */
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/replicated.h"
-#include "exec/handlers.h"
+#include "exec/exec.h"
 #include "types/stream/command/stream_args.h"
 
 bool stream_arg_references(const struct arg *a, enum references *references)

@@ -5,8 +5,7 @@
 #include "object/object.h"
 #include "types/stream/crdt/stream_object.h"
 #include "types/stream/store/mutate_stream.h"
-#include "object/key.h"
-#include "object/scratch.h"
+#include "object/object-local.h"
 
 struct digest;
 struct stream_idmp_facts;

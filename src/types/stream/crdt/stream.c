@@ -6,11 +6,8 @@
  * value: stream mutators emit an effect only when the value is consistent again.
  */
 #include "bulkhead/store/notify.h"
-#include "object/digest.h"
-#include "object/key.h"
+#include "object/object-local.h"
 #include "object/object.h"
-#include "object/op.h"
-#include "object/scratch.h"
 #include "replica-local.h"
 #include "types/stream/crdt/stream-local.h"
 #include "types/stream/store/stream_idmp.h"

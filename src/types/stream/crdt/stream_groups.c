@@ -26,9 +26,7 @@
  */
 #include "bulkhead/base/fault.h"
 #include "bulkhead/crdt/delta.h"
-#include "object/digest.h"
-#include "object/key.h"
-#include "object/scratch.h"
+#include "object/object-local.h"
 #include "types/hash/store/mutate_hash.h"
 #include "types/stream/crdt/stream-local.h"
 #include "types/zset/store/zset.h"

@@ -11,8 +11,7 @@
  *   limits   dot u64 | duration varint | size varint
  *   register limits …, by ascending dot
  */
-#include "object/key.h"
-#include "object/scratch.h"
+#include "object/object-local.h"
 #include "types/stream/crdt/stream-local.h"
 #include "types/stream/store/stream_idmp.h"
 

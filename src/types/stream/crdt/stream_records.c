@@ -18,11 +18,7 @@
 #include "bulkhead/base/fault.h"
 #include "bulkhead/base/hash.h"
 #include "bulkhead/effect/effect.h"
-#include "object/digest.h"
-#include "object/key.h"
-#include "object/nameset.h"
-#include "object/op.h"
-#include "object/scratch.h"
+#include "object/object-local.h"
 #include "types/hash/store/mutate_hash.h"
 #include "types/stream/crdt/stream-local.h"
 

@@ -11,7 +11,7 @@
 #include "bulkhead/store/replicated.h"
 #include "bulkhead/store/unchanged.h"
 #include "exec/exec-local.h"
-#include "exec/handlers.h"
+#include "exec/exec.h"
 #include "types/string/command/bitmap.h"
 
 enum {

@@ -9,10 +9,10 @@
 #include "bulkhead/store/unchanged.h"
 #include "bulkhead/store/watch.h"
 #include "exec/exec-local.h"
-#include "exec/handlers.h"
+#include "exec/exec.h"
 #include "types/string/command/bitmap.h"
 #include "types/string/store/string_room.h"
-#include "util/kept_text.h"
+#include "util/util.h"
 
 #define ERR_BIT_OFFSET "ERR bit offset is not an integer or out of range"
 

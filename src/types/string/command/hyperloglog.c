@@ -10,7 +10,7 @@
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/replicated.h"
 #include "bulkhead/store/watch.h"
-#include "exec/handlers.h"
+#include "exec/exec.h"
 #include "types/common/command/handler.h"
 #include "types/string/command/hll.h"
 

@@ -4,7 +4,7 @@
 
 #include "bulkhead/base/num.h"
 #include "bulkhead/resp/writer.h"
-#include "exec/handlers.h"
+#include "exec/exec.h"
 #include "types/string/command/string_options.h"
 #include "types/string/store/string_room.h"
 

@@ -6,7 +6,7 @@
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/num.h"
 #include "bulkhead/resp/writer.h"
-#include "exec/handlers.h"
+#include "exec/exec.h"
 #include "types/string/command/string_options.h"
 
 enum { DIGEST_DIGITS = 16 };

@@ -2,7 +2,7 @@
 #include "bulkhead/base/num.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/unchanged.h"
-#include "exec/handlers.h"
+#include "exec/exec.h"
 #include "types/string/command/string_options.h"
 
 void run_get(struct exec *x)

@@ -5,7 +5,7 @@
 
 #include "bulkhead/base/num.h"
 #include "bulkhead/resp/writer.h"
-#include "exec/handlers.h"
+#include "exec/exec.h"
 #include "types/string/command/string_options.h"
 
 /* A long double holds every int64_t, and every sum of two. */

@@ -12,7 +12,7 @@
 #include "bulkhead/base/num.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/memory.h"
-#include "exec/handlers.h"
+#include "exec/exec.h"
 #include "types/common/command/handler.h"
 
 struct lcs_options {

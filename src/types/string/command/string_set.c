@@ -5,7 +5,7 @@
 #include "bulkhead/base/num.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/watch.h"
-#include "exec/handlers.h"
+#include "exec/exec.h"
 #include "types/string/command/string_options.h"
 
 static void store(struct exec *x, const struct key *k, struct entry *old, uint32_t value,

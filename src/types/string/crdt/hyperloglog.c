@@ -5,7 +5,7 @@
 #include "types/string/crdt/hyperloglog.h"
 
 #include "cell/cell.h"
-#include "object/scratch.h"
+#include "object/object-local.h"
 #include "types/string/command/hll.h"
 #include "types/string/crdt/patch.h"
 #include "types/string/crdt/string_cell.h"

@@ -2,7 +2,7 @@
  * greatest.
  *
  * The stamps are disjoint ranges of bits (ranges.h). Normally a range is dropped once no earlier
- * write can arrive, but while a member is away it may go sooner (object/retention.h). The value's
+ * write can arrive, but while a member is away it may go sooner (object/retention.c). The value's
  * floor lies above every dropped stamp, and its witnesses stand for those writes (witness.h).
  *
  * If the order of two writes to a bit can no longer be told, the bit gets one of the two values and

@@ -8,8 +8,8 @@
 
 #include "bulkhead/base/fault.h"
 #include "cell/cell.h"
-#include "cell/conflicts.h"
-#include "object/scratch.h"
+#include "cell/cell-local.h"
+#include "object/object-local.h"
 #include "replica-local.h"
 #include "types/string/crdt/patch.h"
 #include "types/string/crdt/ranges.h"

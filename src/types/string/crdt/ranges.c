@@ -1,7 +1,6 @@
 #include "types/string/crdt/ranges.h"
 
-#include "object/key.h"
-#include "object/scratch.h"
+#include "object/object-local.h"
 #include "types/zset/store/mutate_zset.h"
 
 _Static_assert(sizeof(struct range) == 3 * sizeof(uint64_t), "part of files");

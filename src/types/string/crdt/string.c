@@ -14,20 +14,14 @@
 #include "bulkhead/base/settings.h"
 #include "bulkhead/effect/effect.h"
 #include "cell/cell.h"
-#include "cell/change.h"
-#include "cell/conflicts.h"
-#include "object/key.h"
+#include "cell/cell-local.h"
+#include "object/object-local.h"
 #include "object/object.h"
-#include "object/op.h"
-#include "object/scratch.h"
-#include "registry.h"
+#include "crdt-local.h"
 #include "replica-local.h"
 #include "types/string/crdt/hyperloglog.h"
 #include "types/string/crdt/patch.h"
 #include "types/string/crdt/string_cell.h"
-#include "cell/cell_digest.h"
-#include "object/digest.h"
-#include "object/dirty.h"
 #include "types/string/crdt/ranges.h"
 
 /* ---- changes in place ---- */
@@ -566,7 +560,7 @@ static const char *const events[EVENT__COUNT] = {
 	[EVENT_PERSIST] = "persist",
 };
 
-/* ---- the digest of a string and its cell (object/digest.h) ---- */
+/* ---- the digest of a string and its cell (object/digest.c) ---- */
 
 enum { BLOCK_BYTES = DIGEST_PIECE * DIGEST_BYTES_PER_WORK };
 

@@ -7,8 +7,8 @@
 #ifndef BULKHEAD_TYPES_STRING_CRDT_STRING_CELL_H
 #define BULKHEAD_TYPES_STRING_CRDT_STRING_CELL_H
 
-#include "cell/change.h"
-#include "object/sweep.h"
+#include "cell/cell-local.h"
+#include "object/object-local.h"
 
 struct prior;
 

@@ -7,7 +7,7 @@
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/resp/writer.h"
-#include "exec/handlers.h"
+#include "exec/exec.h"
 #include "types/zset/command/geo_args.h"
 #include "types/zset/command/zset_args.h"
 #include "types/zset/command/zset_table.h"

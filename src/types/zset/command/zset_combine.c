@@ -8,7 +8,7 @@
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/resp/writer.h"
-#include "exec/handlers.h"
+#include "exec/exec.h"
 #include "types/set/store/set.h"
 #include "types/zset/command/zset_args.h"
 #include "types/zset/command/zset_table.h"

@@ -3,9 +3,9 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/num.h"
 #include "bulkhead/resp/writer.h"
-#include "exec/handlers.h"
+#include "exec/exec.h"
 #include "types/zset/command/zset_args.h"
-#include "util/collection_scan.h"
+#include "util/util.h"
 
 /* Scores of that many pairs are kept on the stack. */
 enum { SCORES_ON_STACK = 64 };

@@ -4,7 +4,7 @@
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/resp/writer.h"
-#include "exec/handlers.h"
+#include "exec/exec.h"
 #include "types/zset/command/zset_args.h"
 
 /* Members that a reply is made of before memory is asked for again. */

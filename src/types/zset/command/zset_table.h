@@ -4,7 +4,7 @@
 #define BULKHEAD_TYPES_ZSET_COMMAND_ZSET_TABLE_H
 
 #include "types/zset/store/zset.h"
-#include "util/kept_text.h"
+#include "util/util.h"
 
 struct zset_table_slot;
 

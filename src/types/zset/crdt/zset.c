@@ -1,8 +1,8 @@
 /* A replicated sorted set: a collection whose cells hold scores. */
 #include "bulkhead/base/panic.h"
-#include "cell/change.h"
-#include "collection.h"
-#include "object/key.h"
+#include "cell/cell-local.h"
+#include "crdt-local.h"
+#include "object/object-local.h"
 #include "types/zset/store/mutate_zset.h"
 
 static void put_element(const struct object *o, struct slice member, struct slice value,
