@@ -36,7 +36,7 @@ struct operation {
 	const struct control_place *place;
 	struct target member[MEMBERS_MAX + 1];
 	unsigned count;
-	char token[17];
+	const char *token; /* of a restart */
 	char answer[4096]; /* to the last request */
 	unsigned asked;    /* the member that it went to */
 	char shown[256];   /* the last reason for a wait */
@@ -270,16 +270,17 @@ static bool restart_member(struct operation *op, struct target *m, uint64_t time
 static int run_restart(const struct control_place *place, int argc, char **argv)
 {
 	enum { FIRST_WAIT_S = 10 };
-	struct operation *op = &(struct operation){ .place = place };
-	uint64_t timeout_s = TIMEOUT_DEFAULT_S, token;
+	char token[17];
+	struct operation *op = &(struct operation){ .place = place, .token = token };
+	uint64_t timeout_s = TIMEOUT_DEFAULT_S, number;
 
 	setlinebuf(stdout);
 	if (argc != 1 && (argc != 3 || strcmp(argv[1], "--timeout") != 0 ||
 			  !num_parse_u64(argv[2], strlen(argv[2]), &timeout_s) || timeout_s == 0 ||
 			  timeout_s > INT32_MAX))
 		die_usage("usage: cluster restart [--timeout SECONDS]");
-	rand_bytes(&token, sizeof(token));
-	snprintf(op->token, sizeof(op->token), "%016" PRIx64, token);
+	rand_bytes(&number, sizeof(number));
+	snprintf(token, sizeof(token), "%016" PRIx64, number);
 	list_members(op);
 	const uint64_t first_wait_ms = 1000 * (argc > 1 ? timeout_s : FIRST_WAIT_S);
 	bool is_good = check_all(op, "check-restart", "-", first_wait_ms) &&
