@@ -20,7 +20,7 @@ static void send_seen(const struct pending *p, const struct pop_form *f, const s
 		      unsigned shard)
 {
 	static struct arg out[POP_ARGS_MAX];
-	char digits[NUM_I64_MAX];
+	static char digits[NUM_I64_MAX];
 	const size_t len = num_format_i64(digits, (int64_t)proxy.now_ms);
 	uint32_t n = 0;
 	out[n++] = (struct arg){ (const uint8_t *)"shard_seen", 10 };
