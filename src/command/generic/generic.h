@@ -4,14 +4,12 @@
 
 #include <stdbool.h>
 
-#include "bulkhead/base/num.h"
 #include "bulkhead/command/scope.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/dict.h"
 #include "bulkhead/store/keyspace.h"
 #include "bulkhead/store/memory.h"
 #include "exec/exec-local.h"
-#include "types/hash/store/hash.h"
 
 struct buf;
 struct entry;
@@ -78,36 +76,6 @@ uint64_t scope_scan(const struct key_scope *scope, const struct shard *sh, unsig
 		    uint64_t cursor, unsigned last_partition,
 		    void (*visit)(struct entry *e, void *arg), void *arg);
 struct entry *scope_random(const struct key_scope *scope, struct shard *sh, unsigned db);
-
-/* ---- sort.c ---- */
-
-/* SORT: what the values are that its patterns name. */
-
-/* Where SORT finds a weight (BY) or an answer (GET) for an element: "weight_*" is a string,
- * "object_*->field" a field of a hash, "#" the element. The element takes the place of the first
- * '*'; a pattern without one names nothing. */
-struct sort_pattern {
-	struct arg head, tail; /* of the key: before and behind the element */
-	struct arg field;      /* len 0: none */
-	bool is_element, has_place;
-};
-
-/* A value as it was found. The bytes lie in the arena, or in this struct itself, so it is never
- * copied. */
-struct sort_value {
-	const uint8_t *bytes;
-	uint64_t len;
-	bool is_expanded; /* the bytes last only until the next value is found */
-	struct hash_item item;
-	char digits[NUM_I64_MAX];
-};
-
-struct sort_pattern sort_pattern_of(const struct arg *a);
-
-/* The value for an element, whose bytes do not lie in `name`, room for the key's name. False: there
- * is none. */
-bool sort_find(struct exec *x, const struct sort_pattern *p, const void *element, uint64_t len,
-	       struct buf *name, struct sort_value *ret);
 
 /* ---- unwritten ---- */
 

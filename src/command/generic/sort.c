@@ -6,7 +6,7 @@
  * values that patterns name has been found. So the key that is sorted, or one that a pattern names,
  * may be the one that is stored.
  */
-#include "generic/generic.h"
+#include "generic/sort.h"
 
 #include <errno.h>
 #include <math.h>
@@ -14,6 +14,7 @@
 #include <string.h>
 
 #include "bulkhead/base/mem.h"
+#include "bulkhead/base/num.h"
 #include "bulkhead/resp/writer.h"
 #include "exec/exec.h"
 #include "types/list/store/mutate_list.h"

@@ -1,5 +1,5 @@
 /* From SORT's patterns to values. */
-#include "generic/generic.h"
+#include "generic/sort.h"
 
 #include <string.h>
 
