@@ -455,13 +455,19 @@ void compressor_make_room(struct worker *w)
 	follow_training(w);
 }
 
-/* Returns true if the data has grown much while the first dictionary is being made. */
+/* Returns true if writes must wait for the first dictionary. A client's do if the data has grown
+ * much while it is being made. An import stops at its first refused write, and can fill a small
+ * node between two ticks. So it waits from half of the limit, where the trainer still has room. */
 static bool outruns_training(const struct worker *w)
 {
 	enum { GROWTH_SHARE = 16 };
 	const struct compressor *c = &w->compressor;
 	const struct compress_sample *s = &c->pass.sample;
-	return is_busy(c) && current(w) == NULL && is_on(w) && compress_is_short(&w->shard) &&
+	if (current(w) != NULL || !is_on(w))
+		return false;
+	if (w->shard.takes_stored_data && is_hurried(w) && (is_busy(c) || has_work(w)))
+		return true;
+	return is_busy(c) && compress_is_short(&w->shard) &&
 	       (!c->is_passing || s->records.len > s->bytes_max / 4) &&
 	       memory_data_bytes(&w->shard) > c->data_bytes + c->data_bytes / GROWTH_SHARE;
 }
@@ -471,6 +477,8 @@ void compressor_await_dictionary(struct worker *w)
 	enum { REQUEST_MS = 100, TRAINING_MS = 3000 }; /* the trainer may hang */
 	if (!outruns_training(w))
 		return;
+	if (!is_busy(&w->compressor))
+		begin_pass(w);
 	const uint64_t end_ms =
 		MIN(clock_mono_ms() + REQUEST_MS, w->compressor.begun_ms + TRAINING_MS);
 	while (outruns_training(w) && clock_mono_ms() < end_ms)
