@@ -1,6 +1,6 @@
 /*
  * The supervisor's state, shared by its modules. It belongs to the event loop's thread, so it needs
- * no locks. File operations run on other threads (disk/disk.h).
+ * no locks. File operations run on other threads (disk/disk.c).
  *
  * This process must never: touch shared memory that another process can write while that process
  * lives (the exceptions are the heartbeat and the phase in a crash page, the intent and the

@@ -21,7 +21,7 @@ int fdstore_peek(const char *name);
  * start. */
 void fdstore_open(void);
 
-/* True if the descriptors come from the supervisor that executed this one (upgrade/inherit.h). */
+/* True if the descriptors come from the supervisor that executed this one (inherit.h). */
 bool fdstore_is_from_upgrade(void);
 
 /* True if a descriptor of this name came back and was not taken yet. */

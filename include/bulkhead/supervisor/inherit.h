@@ -1,7 +1,7 @@
 /*
  * Descriptors that the supervisor keeps when it executes its successor (ADR 43). They keep their
  * numbers. BULKHEAD_INHERITED is the number of a file with one line "NUMBER NAME" for each; other
- * releases read it, so the format is fixed. The successor takes them from systemd/fdstore.h.
+ * releases read it, so the format is fixed. The successor takes them from fdstore.h.
  */
 #ifndef BULKHEAD_SUPERVISOR_INHERIT_H
 #define BULKHEAD_SUPERVISOR_INHERIT_H

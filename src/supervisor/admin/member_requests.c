@@ -1,5 +1,5 @@
 /* Only an admin client makes this node send a request, and a peer's request reaches nothing but
- * member_commands.h. Nothing is repeated here: bulkheadctl asks again when an answer is overdue. */
+ * member_commands.c. Nothing is repeated here: bulkheadctl asks again when an answer is overdue. */
 #include "admin/admin-local.h"
 
 #include <sysexits.h>
