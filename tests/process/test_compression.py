@@ -400,14 +400,19 @@ def test_the_data_fits_after_a_restart(make_cluster, files):
 def test_a_checkpoint_with_several_dictionaries_loads_without_passes(make_cluster):
     node = make_cluster(shards=3, maxmemory="12mb", **SOON | LOGGED)
     store(node.client(), range(LARGE_COUNT), LARGE)
-    await_compressed(node.client(), LARGE_COUNT, 3)
-    node.client().save()
+    client = node.client()
+    # The last values were written while memory was not short. Less than 64 KiB of them in a shard are not worth a pass.
+    await_event("the passes have ended", lambda: figure(client, "compression_dictionaries") == 3
+                and figure(client, "compressed_values") >= LARGE_COUNT - 3 * (64 << 10) // LARGE, 120, 0.05)
+    time.sleep(5)
+    count = figure(client, "compressed_values")
+    client.save()
     node.stop()
     node.shards = 1
     node.settings["compression_idle_seconds"] = 1000
     node.start_again()
     node.before = node.census()
-    await_compressed(node.client(), LARGE_COUNT, 3)
+    await_compressed(node.client(), count, 3)
     assert has_all(node, range(LARGE_COUNT), LARGE)
 
 
