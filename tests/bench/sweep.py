@@ -214,12 +214,12 @@ def prepare(bench: ModuleType, server: Any, row: Row, seconds: float) -> list[Co
 
 
 @contextlib.contextmanager
-def dropped_if_stalled(server: Any, row: Row, requests: dict[Any, list[Command]]) -> Iterator[None]:
-    """Takes a server that stops answering out of `requests`. Valkey 9.1.0 with I/O threads does that in some pipelines."""
+def dropped_if_broken(server: Any, row: Row, requests: dict[Any, list[Command]]) -> Iterator[None]:
+    """Takes a server out of `requests` if it stops answering, or sends what is not RESP. Valkey 9.1.0 with I/O threads does both in some pipelines."""
     try:
         yield
-    except subprocess.TimeoutExpired:
-        print(f"\n{server.name} stopped answering in `{row.name}`, and is left out of that row.")
+    except (subprocess.TimeoutExpired, subprocess.CalledProcessError) as error:
+        print(f"\n{server.name} failed in `{row.name}`, and is left out of that row: {error}")
         requests.pop(server, None)
 
 
@@ -228,7 +228,7 @@ def measure(bench: ModuleType, servers: list[Any], row: Row, rounds: int, second
     ours, peers = servers[0], servers[1:]
     requests: dict[Any, list[Command]] = {}
     for server in servers:
-        with shapes.alone(bench, server, peers), dropped_if_stalled(server, row, requests):
+        with shapes.alone(bench, server, peers), dropped_if_broken(server, row, requests):
             if request := prepare(bench, server, row, seconds):
                 requests[server] = request
     figures: dict[Any, list[Figures]] = {server: [] for server in requests}
@@ -238,7 +238,7 @@ def measure(bench: ModuleType, servers: list[Any], row: Row, rounds: int, second
         with shapes.noop_server(bench, row.pipeline * len(encode(bench, request)), row.pipeline * reply_to(bench, ours, request)) as port:
             for _ in range(rounds):
                 for server in list(requests):
-                    with shapes.alone(bench, server, peers), dropped_if_stalled(server, row, requests):
+                    with shapes.alone(bench, server, peers), dropped_if_broken(server, row, requests):
                         figures[server].append(send(bench, server, row, requests[server], seconds))
                 with shapes.alone(bench, None, peers):
                     noop.append(run_client(bench, port, row, request, seconds)[0])
