@@ -1,6 +1,7 @@
 """What applications cost the server, beside Redis 8.8 and Valkey 9.1, for scripts/bench. docs/reference/BENCHMARKS.md has the method."""
 import argparse
 import contextlib
+import itertools
 import os
 import shutil
 import subprocess
@@ -45,6 +46,8 @@ def compare(bench: ModuleType, options: argparse.Namespace, comparison: report.C
     for number in range(1, options.rounds + 1):
         with contextlib.ExitStack() as stack:
             servers = {setup: stack.enter_context(nodes.running(bench, setup)) for setup in comparison.setups}
+            for server in itertools.chain.from_iterable(servers.values()):
+                nodes.await_compression(server)
             waited_at = dict.fromkeys(servers, time.monotonic())
             for (load, setup), results in comparison.rounds.items():
                 if setup.hosts > 1:

@@ -87,6 +87,13 @@ def await_replicas(servers: list[Any]) -> None:
         failover.await_peers(servers[0])
 
 
+def await_compression(server: Any) -> None:
+    """A shard trains its first dictionary 10 s after it got the dataset. That happens once, but would double the CPU time of a short round."""
+    if failover.call(server.port, "CONFIG", "GET", "compression") == ["compression", "yes"]:
+        failover.wait_for("the dataset is compressed",
+                          lambda: f"compressed_values:{len(traffic.dataset())}\r" in failover.call(server.port, "INFO", "everything"))
+
+
 @contextlib.contextmanager
 def running(bench: ModuleType, setup: Setup) -> Iterator[list[Any]]:
     """Yields its servers, which hold the dataset."""
