@@ -145,6 +145,8 @@ class OnPrimary(Connection):
 
     def exchange(self, requests):
         results = super().exchange(requests)
+        if all(has_failed(result.reply) for result in results):  # after a refused AUTH, the write would get NOAUTH
+            return results
         if results[-1].completed is not None and super().exchange([("DEL", "probe")])[0].reply == 0:
             return results
         return [result if has_failed(result.reply) else result._replace(completed=None, reply=Unknown("replica"))
