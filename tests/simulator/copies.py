@@ -28,11 +28,20 @@ def _digests(link, keys):
     return data
 
 
+def _keys(link):
+    """A node that is nearly full has no memory for the reply of KEYS."""
+    cursor, keys = link("SCAN", 0, "COUNT", 500)
+    while cursor != "0":
+        cursor, more = link("SCAN", cursor, "COUNT", 500)
+        keys += more
+    return sorted(set(keys))
+
+
 def _read(deployment, nodes):
     """Returns the data of each of these nodes. In cluster mode, only a key's primary lists it."""
     with contextlib.ExitStack() as stack:
         links = {node: stack.enter_context(deployment.reader(node)) for node in deployment.nodes}
-        keys = sorted({key for link in links.values() for key in link("KEYS", "*")})
+        keys = sorted({key for link in links.values() for key in _keys(link)})
         return {node: _digests(links[node], keys) for node in nodes}
 
 
@@ -104,7 +113,7 @@ def _compare_follower(deployment, follower):
     master = deployment.nodes[0]
     try:
         with deployment.reader(follower) as link:
-            copy = _lasting(_digests(link, link("KEYS", "*")))
+            copy = _lasting(_digests(link, _keys(link)))
         return _differences(copy, _lasting(_read(deployment, [master])[master]))
     except Error as error:
         return f"a node answers {error}"
@@ -122,7 +131,7 @@ def await_followers(deployment):
 
 def _check_backup(deployment, check, data, install):
     def compare(link):
-        if difference := _differences(_lasting(_digests(link, link("KEYS", "*"))), data):
+        if difference := _differences(_lasting(_digests(link, _keys(link))), data):
             report.violation(check, difference)
 
     if failure := deployment.spare.examine(install, compare):
