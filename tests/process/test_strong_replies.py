@@ -150,6 +150,52 @@ def test_writes_that_an_abandoned_handover_held_succeed(make_mesh):
     assert check_counters(counters) == set()
 
 
+def test_a_handover_after_an_upgrade_waits_for_the_writes_in_flight(make_mesh):
+    """An upgrade numbers the routes anew, so a later handover begins under a number that the proxy has once drained."""
+    _, primary, replicas = start(make_mesh, (2, 2, 2), worker_stall_ms=600000)
+
+    def upgrade():
+        primary.ctl("upgrade")
+        assert serving_primary([primary, *replicas]) is primary
+
+    def abandon_handover(*requests):
+        await_event("it lists the successor", lambda: f"port={replicas[0].port},state=online" in call(primary, "INFO", "replication"), every=0.02)
+        keys = key_count(primary)
+        with frozen_workers(replicas):
+            writer = send(primary, *requests)
+            await_event("the writes have run", lambda: key_count(primary) == keys + len(requests))
+            assert call(primary, "FAILOVER", "TO", "127.0.0.1", replicas[0].port, "TIMEOUT", 100) == "OK"
+            await_event("it gives up", lambda: "no-failover" in call(primary, "INFO", "replication"), every=0.02)
+        return writer
+
+    upgrade()
+    abandon_handover()
+    upgrade()
+    for number in range(4):
+        assert lines(abandon_handover(["SET", f"key{number}", "value"]), 1) == ["+OK"]
+
+
+def test_a_job_that_is_pushed_as_a_handover_begins_is_delivered_or_stays_queued(make_mesh):
+    """The consumer waits on two shards, so its proxy pops only when the push is committed, which also ends the drain."""
+    _, primary, replicas = start(make_mesh, (2, 2, 2), worker_stall_ms=600000, proxies=2, proxy_balance="spread")
+    nodes = [primary, *replicas]
+    for _ in range(12):
+        primary = serving_primary(nodes)
+        replicas = [node for node in nodes if node is not primary]
+        (high,), (low,) = primary.keys_on(0, 1, "high"), primary.keys_on(1, 1, "low")
+        await_event("it lists the successor", lambda: f"port={replicas[0].port},state=online" in call(primary, "INFO", "replication"), every=0.02)
+        with ThreadPoolExecutor(1) as pool:
+            popped = pool.submit(try_call, primary, "BRPOP", high, low, 0)
+            await_event("it blocks", lambda: primary.client().info("clients")["blocked_clients"] == 1)
+            with frozen_workers(replicas):
+                producer = send(primary, ["LPUSH", low, "job"])
+                await_event("the push has run", lambda: key_count(primary) == 1)
+                assert call(primary, "FAILOVER", "TO", "127.0.0.1", replicas[0].port, "TIMEOUT", 20000) == "OK"
+            assert lines(producer, 1) == [":1"]
+        await_event("the successor serves", lambda: serving_primary(nodes) is replicas[0])
+        assert (popped.result() == [low, "job"]) + call(replicas[0], "DEL", low) == 1, popped.result()
+
+
 def test_nothing_shows_a_write_that_no_majority_has(make_mesh):
     _, primary, replicas = start(make_mesh, (2, 2, 2), worker_stall_ms=600000, notify_keyspace_events="KA")
     (a, queue), (b, other) = primary.keys_on(0, 2, "a"), primary.keys_on(1, 2, "b")

@@ -301,6 +301,7 @@ bool primary_step(void)
 	state.awaits_successor = awaits;
 	proxy.has_primary = t->routes.has_primary;
 	state.version = t->version;
+	proxy.page->routes_drained = 0; /* it outlasts an upgrade, which numbers the routes anew */
 	state.has_lease = has_lease;
 	find_awaited(t);
 	hold_set(HOLD_FAILOVER, proxy.has_primary && t->routes.is_draining ? HELD_FOR_SHARDS : 0,

@@ -181,7 +181,9 @@ static bool try(struct again *a)
 	pending_give_slab(p, a->block_count);
 	if (blocked_gives_up(p))
 		return true;
-	const enum admission verdict = admit_is_open() ? ADMIT_RUN : admit_retry(a);
+	const enum admission verdict = blocked_awaits_primary(p) ? ADMIT_PAUSED
+				       : admit_is_open()         ? ADMIT_RUN
+								 : admit_retry(a);
 	a->is_paused = verdict == ADMIT_PAUSED;
 	switch (verdict) {
 	case ADMIT_READ_ONLY:

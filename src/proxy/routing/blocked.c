@@ -15,12 +15,14 @@
 #include <string.h>
 
 #include "bulkhead/base/clock.h"
+#include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/fault.h"
 #include "bulkhead/base/list.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/command/exec.h"
 #include "bulkhead/resp/writer.h"
+#include "redirect/redirect.h"
 #include "reply/reply.h"
 #include "routing/routing.h"
 #include "routing/blocked-local.h"
@@ -849,6 +851,12 @@ bool blocked_gives_up(struct pending *p)
 	proxy.page->commands[p->command].calls++; /* try() has expected a worker to count one */
 	blocked_finish(b);
 	return true;
+}
+
+bool blocked_awaits_primary(const struct pending *p)
+{
+	return p->blocked && p->blocked->awaited && (command_table[p->command].flags & CMD_WRITE) &&
+	       cluster_mode(&proxy.settings).replies_need_majority && primary_may_hold();
 }
 
 /* ---- what shards say ---- */

@@ -67,6 +67,9 @@ bool blocked_was_too_early(struct pending *p);
 /* Before p is sent again. Returns true if it was finished instead, because its client has timed out
  * or left since it was woken. */
 bool blocked_gives_up(struct pending *p);
+/* Returns true if p was woken to take something, and has to wait like a new command. In strong mode
+ * a pop between the drain and the end of a handover would be answered with UNCERTAIN. */
+bool blocked_awaits_primary(const struct pending *p);
 /* The shard has a new worker, or will have none: `text` is then the error to answer. */
 void blocked_shard_up(unsigned shard);
 void blocked_shard_held(unsigned shard, const char *text);
