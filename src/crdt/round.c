@@ -4,6 +4,7 @@
  * Invariant: `applied` never exceeds `staged`, and neither decreases. A staged message is published
  * at most once, even if the worker dies during the round.
  */
+#include "bulkhead/base/atomic.h"
 #include "bulkhead/base/fault.h"
 #include "bulkhead/crdt/backlog.h"
 #include "bulkhead/crdt/round.h"
@@ -16,16 +17,6 @@
 #include "object/stamps.h"
 #include "round-local.h"
 
-static uint64_t load(const _Atomic uint64_t *word)
-{
-	return atomic_load_explicit(word, memory_order_acquire);
-}
-
-static void store(_Atomic uint64_t *word, uint64_t value)
-{
-	atomic_store_explicit(word, value, memory_order_release);
-}
-
 static uint8_t *staging_area(const struct replica *r)
 {
 	return (uint8_t *)r->sh->page + SHARDPAGE_STAGING_OFFSET;
@@ -35,8 +26,8 @@ static void publish_bound(const struct replica *r)
 {
 	struct round_words *words = &r->sh->page->round;
 	atomic_thread_fence(memory_order_seq_cst);
-	store(&words->bound, r->config.host->bound(r->config.host->context));
-	store(&words->bounded, load(&words->staged));
+	store_release(&words->bound, r->config.host->bound(r->config.host->context));
+	store_release(&words->bounded, load_acquire(&words->staged));
 }
 
 void round_start(struct replica *r, bool is_new_epoch)
@@ -44,14 +35,15 @@ void round_start(struct replica *r, bool is_new_epoch)
 	struct shardpage *page = r->sh->page;
 	/* A round of another mode could close the gate for good. */
 	if (r->config.host == NULL || (page->round.is_in_use && !r->config.has_gate))
-		store(&page->round.applied, load(&page->round.staged));
+		store_release(&page->round.applied, load_acquire(&page->round.staged));
 	if (page->round.is_in_use && !r->config.has_gate)
 		gate_set(page, GATE_ROUND, false);
 	if ((is_new_epoch || !page->round.is_in_use) && !r->config.is_strong &&
 	    !FAULT_BREAKS("causal.recovery"))
 		drop_require_verification(r);
 	page->round.is_in_use = r->config.has_gate;
-	if (r->config.host != NULL && load(&page->round.bounded) != load(&page->round.staged))
+	if (r->config.host != NULL &&
+	    load_acquire(&page->round.bounded) != load_acquire(&page->round.staged))
 		publish_bound(r);
 }
 
@@ -60,19 +52,19 @@ enum round_state round_check(const struct replica *r, uint64_t *ret_key)
 	if (!shardpage_is_in_round(r->sh->page))
 		return ROUND_UNDECIDED;
 	const struct shardpage *const *pages = r->config.host->pages;
-	uint64_t number = load(&r->sh->page->round.staged), key = 0;
-	const bool is_alone = load(&r->sh->page->round.is_alone);
+	uint64_t number = load_acquire(&r->sh->page->round.staged), key = 0;
+	const bool is_alone = load_acquire(&r->sh->page->round.is_alone);
 	const unsigned first = is_alone ? r->sh->index : 0;
 	const unsigned end = is_alone ? first + 1 : r->config.shards;
 	atomic_thread_fence(memory_order_seq_cst);
 	for (unsigned i = first; i < end; i++) {
-		if (load(&pages[i]->round.staged) != number && !FAULT_BREAKS("causal.vote"))
+		if (load_acquire(&pages[i]->round.staged) != number && !FAULT_BREAKS("causal.vote"))
 			return ROUND_UNDECIDED;
 	}
 	for (unsigned i = first; i < end; i++) {
-		if (load(&pages[i]->round.bounded) != load(&pages[i]->round.staged))
+		if (load_acquire(&pages[i]->round.bounded) != load_acquire(&pages[i]->round.staged))
 			return ROUND_DECIDING;
-		uint64_t bound = load(&pages[i]->round.bound);
+		uint64_t bound = load_acquire(&pages[i]->round.bound);
 		key = bound > key ? bound : key;
 	}
 	*ret_key = key;
@@ -169,7 +161,7 @@ void round_stage(struct replica *r, struct wire *in, enum refusal pressure, stru
 	const struct cut_id cut = wire_cut_id(in);
 	const uint64_t leads = wire_u64(in);
 	const struct slice items = { in->at, in->left };
-	if (!wire_require(in, r->config.host != NULL && number > load(&words->staged) &&
+	if (!wire_require(in, r->config.host != NULL && number > load_acquire(&words->staged) &&
 				      items.len <= SHARDPAGE_STAGING_BYTES))
 		return;
 	if (!vote(r, in, pressure, out)) {
@@ -183,13 +175,13 @@ void round_stage(struct replica *r, struct wire *in, enum refusal pressure, stru
 	words->published = 0;
 	words->verifies = verifies;
 	words->closes = flags & 1;
-	store(&words->is_alone, flags >> 1);
+	store_release(&words->is_alone, flags >> 1);
 	words->cut = cut;
 	words->leads = leads;
 	if (!r->config.has_gate && !FAULT_BREAKS("prefix.log"))
 		words->loggable = number;
 	r->is_cut_due = true;
-	store(&words->staged, number);
+	store_release(&words->staged, number);
 	publish_bound(r);
 }
 
@@ -249,7 +241,7 @@ static uint64_t find_participants(const struct replica *r)
 	uint64_t shards = 0;
 	for (unsigned i = 0; i < r->config.shards; i++) {
 		const struct round_words *words = &r->config.host->pages[i]->round;
-		if (words->loggable != load(&r->sh->page->round.staged))
+		if (words->loggable != load_acquire(&r->sh->page->round.staged))
 			return 0;
 		shards |= (uint64_t)(words->bytes > 0) << i;
 	}
@@ -264,8 +256,8 @@ static bool apply_parts(struct replica *r, struct buf *out, void (*progress)(voi
 	struct cut_round round = { .items = { staging_area(r), page->round.bytes },
 				   .shards = find_participants(r),
 				   .progress = progress };
-	if (page->round.loggable != load(&page->round.staged) ||
-	    page->round.logged == load(&page->round.staged))
+	if (page->round.loggable != load_acquire(&page->round.staged) ||
+	    page->round.logged == load_acquire(&page->round.staged))
 		return false;
 	(void)round_check(r, &round.key);
 	const enum refusal refusal = cut_apply(r, &round);
@@ -284,15 +276,15 @@ void round_apply(struct replica *r, struct buf *out, void (*progress)(void *cont
 	merge_items(r, r->config.is_strong || apply_parts(r, out, progress), out, progress);
 	page->leads = words->leads;
 	gate_set(page, GATE_ROUND, words->closes);
-	if (words->verifies > load(&page->gate.verified))
-		store(&page->gate.verified, words->verifies);
+	if (words->verifies > load_acquire(&page->gate.verified))
+		store_release(&page->gate.verified, words->verifies);
 	backlog_publish(r->sh);
-	store(&words->applied, load(&words->staged));
+	store_release(&words->applied, load_acquire(&words->staged));
 	if (!r->is_cut_due)
 		return;
 	r->is_cut_due = false;
 	size_t begin = worker_message_begin(out, WORKER_CUT);
-	wire_put_u64(out, load(&words->staged));
+	wire_put_u64(out, load_acquire(&words->staged));
 	wire_put_u64(out, page->replica.end);
 	wire_put_cut_id(out, page->cut);
 	wire_put_u64(out, page->log.end);

@@ -1,14 +1,11 @@
 #include "bulkhead/info/checkpoints.h"
 
-static uint64_t load(const _Atomic uint64_t *word)
-{
-	return atomic_load_explicit(word, memory_order_acquire);
-}
+#include "bulkhead/base/atomic.h"
 
 static void add(struct checkpoints *s, const struct shardpage *page)
 {
 	const struct checkpoint_words *c = &page->checkpoint;
-	uint64_t begun = load(&c->begun_ms), log_end = load(&page->log.written);
+	uint64_t begun = load_acquire(&c->begun_ms), log_end = load_acquire(&page->log.written);
 	if (begun != 0 && (s->begun_ms == 0 || begun < s->begun_ms))
 		s->begun_ms = begun;
 	if (c->saved_ms < s->saved_ms)
@@ -23,8 +20,9 @@ static void add(struct checkpoints *s, const struct shardpage *page)
 	s->has_failed |= atomic_load_explicit(&c->error, memory_order_relaxed) != 0;
 	/* A new log begins with one that nobody has asked for. */
 	s->is_wal_new |= page->log.base != LOG_BASE_COUNTS;
-	s->is_under_way |= begun != 0 || load(&c->wanted) != load(&c->answered) || s->is_wal_new;
-	s->is_scheduled |= load(&c->wanted) > load(&c->answered) + 1;
+	s->is_under_way |= begun != 0 || load_acquire(&c->wanted) != load_acquire(&c->answered) ||
+			   s->is_wal_new;
+	s->is_scheduled |= load_acquire(&c->wanted) > load_acquire(&c->answered) + 1;
 }
 
 /* The saves that clients and save points have requested, as far as all shards have come. */
@@ -33,7 +31,7 @@ static uint64_t count_requests(const struct node_view *node)
 	uint64_t fewest = UINT64_MAX;
 	for (unsigned i = 0; i < node->shard_count; i++) {
 		const struct checkpoint_words *c = &node->shards[i]->checkpoint;
-		uint64_t requests = load(&c->files_answered) + load(&c->heard);
+		uint64_t requests = load_acquire(&c->files_answered) + load_acquire(&c->heard);
 		if (!(node->held_shards >> i & 1) && requests < fewest)
 			fewest = requests;
 	}
@@ -42,7 +40,7 @@ static uint64_t count_requests(const struct node_view *node)
 
 static uint64_t changes_since_file(const struct node_view *node)
 {
-	const uint64_t saved = load(&node->clock->snapshots.changes);
+	const uint64_t saved = load_acquire(&node->clock->snapshots.changes);
 	uint64_t changes = 0;
 	for (unsigned i = 0; i < node->shard_count; i++)
 		changes += node->shards[i]->changes;
@@ -58,8 +56,8 @@ static void add_rdb(const struct node_view *node, struct checkpoints *s)
 	s->rdb_number = count_requests(node) << 32;
 	if (node->settings->rdb_on_save == RDB_ON_SAVE_YES)
 		s->rdb_number += s->count;
-	s->is_under_way |= s->rdb_number > load(&x->tried_saves);
-	s->saved_ms = load(&x->saved_ms);
+	s->is_under_way |= s->rdb_number > load_acquire(&x->tried_saves);
+	s->saved_ms = load_acquire(&x->saved_ms);
 	s->changes = changes_since_file(node);
 	s->saves = atomic_load_explicit(&x->saves, memory_order_relaxed);
 	s->has_failed |= atomic_load_explicit(&x->has_failed, memory_order_relaxed) != 0;
@@ -68,8 +66,9 @@ static void add_rdb(const struct node_view *node, struct checkpoints *s)
 static void look_at_snapshots(const struct node_view *node, struct checkpoints *ret)
 {
 	const struct node_snapshots *n = &node->clock->snapshots;
-	bool is_requested = load(&node->shards[0]->checkpoint.wanted) > load(&n->answered);
-	uint64_t begun_ms = load(&n->begun_ms), progress = 0;
+	bool is_requested =
+		load_acquire(&node->shards[0]->checkpoint.wanted) > load_acquire(&n->answered);
+	uint64_t begun_ms = load_acquire(&n->begun_ms), progress = 0;
 	for (unsigned i = 0; i < node->shard_count; i++)
 		progress += node->shards[i]->checkpoint.progress;
 	*ret = (struct checkpoints){
@@ -77,14 +76,15 @@ static void look_at_snapshots(const struct node_view *node, struct checkpoints *
 		.progress = begun_ms != 0 && progress != 0
 				    ? (unsigned)(progress / node->shard_count)
 				    : 0,
-		.saved_ms = load(&n->saved_ms),
-		.took_ms = load(&n->took_ms),
-		.count = load(&n->saves),
-		.saves = load(&n->saves),
+		.saved_ms = load_acquire(&n->saved_ms),
+		.took_ms = load_acquire(&n->took_ms),
+		.count = load_acquire(&n->saves),
+		.saves = load_acquire(&n->saves),
 		.changes = changes_since_file(node),
-		.has_failed = load(&n->has_failed) != 0,
+		.has_failed = load_acquire(&n->has_failed) != 0,
 		.is_under_way = begun_ms != 0 || is_requested,
-		.is_scheduled = load(&node->shards[0]->checkpoint.wanted) > load(&n->answered) + 1,
+		.is_scheduled = load_acquire(&node->shards[0]->checkpoint.wanted) >
+				load_acquire(&n->answered) + 1,
 	};
 }
 
@@ -102,7 +102,7 @@ void checkpoints_look(const struct node_view *node, struct checkpoints *ret)
 		if (node->held_shards >> i & 1)
 			continue; /* whatever it had begun */
 		add(ret, page);
-		if (load(&page->checkpoint.begun_ms) == 0)
+		if (load_acquire(&page->checkpoint.begun_ms) == 0)
 			continue;
 		active++;
 		progress += page->checkpoint.progress;

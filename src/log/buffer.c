@@ -5,6 +5,7 @@
 #include <sys/mman.h>
 #include <sys/param.h>
 
+#include "bulkhead/base/atomic.h"
 #include "bulkhead/base/fault.h"
 #include "bulkhead/base/list.h"
 #include "bulkhead/base/mem.h"
@@ -29,14 +30,9 @@ struct stub {
 };
 #define STUB_MARK UINT32_MAX
 
-static uint64_t load(const _Atomic uint64_t *word)
-{
-	return atomic_load_explicit(word, memory_order_acquire);
-}
-
 bool wal_has_room(const struct log_words *log, uint64_t bytes)
 {
-	uint64_t unwritten = load(&log->end) - load(&log->written);
+	uint64_t unwritten = load_acquire(&log->end) - load_acquire(&log->written);
 	if (bytes > WAL_RING_FRAME_MAX)
 		return unwritten == 0;
 	return unwritten + bytes <= SHARDPAGE_LOG_BYTES;
@@ -94,7 +90,7 @@ static bool stage(const struct wal *wal, const struct effect *e)
 	if (effect_bytes(e) < STAGED_EFFECT_BYTES_MIN || tx_has_scope(sh) ||
 	    wal->unwritten_max != UINT64_MAX || spill_has(j->frame.data))
 		return false;
-	const uint64_t lsn = load(&sh->page->log.end);
+	const uint64_t lsn = load_acquire(&sh->page->log.end);
 	struct buf place = { .data = (char *)in_ring(sh->page, lsn),
 			     .len = j->frame.len,
 			     .cap = j->frame.len + effect_bytes(e) + EFFECT_OVERHEAD_MAX };
@@ -209,13 +205,13 @@ static void append(struct shard *sh)
 	const uint32_t flags =
 		j->shards == 0 && wal_section_goes_on(s, lsn) ? 0 : wal_section_begin(s, sh, lsn);
 	const uint64_t ended = s->begins_batch ? 0 : j->shards;
-	wal_frame_close(&j->frame, load(&log->stable) | (j->is_run ? WAL_FRAME_IS_RUN : 0),
+	wal_frame_close(&j->frame, load_acquire(&log->stable) | (j->is_run ? WAL_FRAME_IS_RUN : 0),
 			ended ? log->key_base + j->key : log->last_key, ended, flags);
 	uint64_t len = j->frame.len;
 	const bool is_long =
 		len > WAL_RING_FRAME_MAX || (len > SPILL_BYTES_MIN && spill_has(j->frame.data));
 	while (!wal_has_room(log, is_long ? UINT64_MAX : len) ||
-	       lsn - load(&log->written) > wal->unwritten_max)
+	       lsn - load_acquire(&log->written) > wal->unwritten_max)
 		wal->wait(wal);
 	if (j->shards != 0)
 		wal_add_part(sh, lsn, ended ? lsn + len : UINT64_MAX);
@@ -267,9 +263,10 @@ static struct wal_spilled read_stub(const struct shardpage *page, uint64_t bytes
 
 struct wal_spilled wal_find_spilled(const struct shardpage *page)
 {
-	const uint64_t end = load(&page->log.long_end);
-	return load(&page->log.written) < end ? read_stub(page, end - load(&page->log.long_begin))
-					      : (struct wal_spilled){ 0 };
+	const uint64_t end = load_acquire(&page->log.long_end);
+	return load_acquire(&page->log.written) < end
+		       ? read_stub(page, end - load_acquire(&page->log.long_begin))
+		       : (struct wal_spilled){ 0 };
 }
 
 bool wal_is_long_frame_spilled(const struct shardpage *page)
@@ -280,7 +277,8 @@ bool wal_is_long_frame_spilled(const struct shardpage *page)
 uint64_t wal_piece(const struct shardpage *page, const uint8_t *spill, uint64_t from, uint64_t to,
 		   const void **ret)
 {
-	uint64_t begin = load(&page->log.long_begin), end = load(&page->log.long_end);
+	uint64_t begin = load_acquire(&page->log.long_begin),
+		 end = load_acquire(&page->log.long_end);
 	if (from >= begin && from < end) {
 		const struct wal_spilled spilled = read_stub(page, end - begin);
 		if (spilled.bytes > 0 && spill == NULL)

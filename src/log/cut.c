@@ -4,15 +4,11 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "bulkhead/base/atomic.h"
 #include "bulkhead/base/fault.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/log/mirror.h"
-
-static uint64_t load(const _Atomic uint64_t *word)
-{
-	return atomic_load_explicit(word, memory_order_acquire);
-}
 
 void wal_sections_add(struct wal_sections *s, uint64_t begin, struct log_point point,
 		      const void *needs, size_t need_count)
@@ -65,18 +61,20 @@ void wal_cut_take(const struct wal_peers *peers, const uint64_t *has_key, struct
 	BH_ASSERT(n > 0 && n <= BH_SHARDS_MAX);
 	for (unsigned s = 0; s < n; s++) {
 		log[s] = peers->of(peers->arg, s);
-		const uint64_t key = load(&log[s]->point_key), count = load(&log[s]->point_count);
+		const uint64_t key = load_acquire(&log[s]->point_key),
+			       count = load_acquire(&log[s]->point_count);
 		point = (struct log_point){ MAX(point.key, key), MAX(point.count, count) };
 	}
 	for (unsigned s = 0; s < n; s++) {
-		has[s] = has_key != NULL ? has_key[s] : load(&log[s]->committed_key);
-		ret->end[s] = load(&log[s]->committed);
+		has[s] = has_key != NULL ? has_key[s] : load_acquire(&log[s]->committed_key);
+		ret->end[s] = load_acquire(&log[s]->committed);
 	}
 	ret->begun_key = point.key;
 	ret->lagging = 0;
 	for (unsigned from = 0; from < n; from++) {
 		for (unsigned s = 0; s < n; s++) {
-			if (load(&log[from]->wanted[s]) <= has[s] || FAULT_BREAKS("cut.lagging"))
+			if (load_acquire(&log[from]->wanted[s]) <= has[s] ||
+			    FAULT_BREAKS("cut.lagging"))
 				continue;
 			ret->lagging |= 1ull << s;
 			point.key = MIN(point.key, has[s]);

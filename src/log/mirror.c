@@ -20,16 +20,12 @@
 #include <sys/param.h>
 #include <unistd.h>
 
+#include "bulkhead/base/atomic.h"
 #include "bulkhead/base/fault.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/log/buffer.h"
 
 enum { HEAD_BYTES = sizeof(struct wal_mirror_head) };
-
-static uint64_t load(const _Atomic uint64_t *word)
-{
-	return atomic_load_explicit(word, memory_order_acquire);
-}
 
 /* ---- SIGBUS ---- */
 
@@ -102,10 +98,10 @@ static bool make_room(struct wal_mirror *m, uint64_t end)
 
 void wal_mirror_shrink(struct wal_mirror *m, const struct log_words *log)
 {
-	const uint64_t mirrored = load(&log->mirrored);
+	const uint64_t mirrored = load_acquire(&log->mirrored);
 	if (m->bytes <= WAL_MIRROR_BYTES_MIN)
 		return;
-	if (mirrored <= load(&log->written))
+	if (mirrored <= load_acquire(&log->written))
 		m->salt = 0; /* the next frame goes to the front */
 	else if (m->salt == 0 || HEAD_BYTES + mirrored - m->begin > WAL_MIRROR_BYTES_MIN)
 		return;
@@ -167,10 +163,11 @@ static void rewind_to(struct wal_mirror *m, const struct shardpage *page, uint32
 static void update(struct wal_mirror *m, struct shardpage *page)
 {
 	struct log_words *log = &page->log;
-	const uint64_t written = load(&log->written), mirrored = load(&log->mirrored);
-	const uint64_t from = MAX(written, mirrored), end = load(&log->end);
+	const uint64_t written = load_acquire(&log->written),
+		       mirrored = load_acquire(&log->mirrored);
+	const uint64_t from = MAX(written, mirrored), end = load_acquire(&log->end);
 	const uint32_t salt = atomic_load_explicit(&log->salt, memory_order_acquire);
-	if (salt == 0 || from == end || load(&log->long_end) > from)
+	if (salt == 0 || from == end || load_acquire(&log->long_end) > from)
 		return;
 	if (can_rewind(m, salt, written, mirrored))
 		rewind_to(m, page, salt, written, mirrored);

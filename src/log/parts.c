@@ -4,20 +4,11 @@
 #include <errno.h>
 #include <sys/param.h>
 
+#include "bulkhead/base/atomic.h"
 #include "bulkhead/base/fault.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/log/section.h"
 #include "bulkhead/store/tx.h"
-
-static uint64_t load(const _Atomic uint64_t *word)
-{
-	return atomic_load_explicit(word, memory_order_acquire);
-}
-
-static void store(_Atomic uint64_t *word, uint64_t value)
-{
-	atomic_store_explicit(word, value, memory_order_release);
-}
 
 static struct log_part *part_at(struct log_words *log, uint64_t number)
 {
@@ -36,8 +27,8 @@ bool wal_has_room_for_part(const struct log_words *log)
 void wal_announce_last_part(struct log_words *log)
 {
 	for (uint64_t s = log->part_shards; s != 0; s &= s - 1)
-		store(&log->wanted[__builtin_ctzll(s)], log->part_key);
-	store(&log->announced_key, log->part_key);
+		store_release(&log->wanted[__builtin_ctzll(s)], log->part_key);
+	store_release(&log->announced_key, log->part_key);
 }
 
 /* A place may stand for several parts: they are final in one step, and later than each of them
@@ -48,7 +39,7 @@ static bool joins_last_place(struct log_words *log, uint64_t key, bool is_batch)
 	if (!wal_has_room_for_part(log) || (wal_is_in_batch(log) && key == log->part_key))
 		return true;
 	return is_batch && log->part_head < log->part_tail &&
-	       part_at(log, log->part_tail - 1)->begin >= load(&log->written);
+	       part_at(log, log->part_tail - 1)->begin >= load_acquire(&log->written);
 }
 
 /* A batch whose ring was abandoned ends with the next part. */
@@ -87,8 +78,8 @@ static bool is_synced_by_all(const struct log_words *log, const struct log_part 
 		return true;
 	for (; others != 0; others &= others - 1) {
 		unsigned shard = (unsigned)__builtin_ctzll(others);
-		const uint64_t key = MIN(part->last_key, load(&log->wanted[shard]));
-		if (load(&peers->of(peers->arg, shard)->synced_key) < key)
+		const uint64_t key = MIN(part->last_key, load_acquire(&log->wanted[shard]));
+		if (load_acquire(&peers->of(peers->arg, shard)->synced_key) < key)
 			return false;
 	}
 	return true;
@@ -100,7 +91,7 @@ static bool is_next_for_all(const struct log_part *part, const struct wal_peers 
 	uint64_t others = part->shards & ~(1ull << peers->own);
 	for (; others != 0; others &= others - 1) {
 		unsigned shard = (unsigned)__builtin_ctzll(others);
-		if (load(&peers->of(peers->arg, shard)->open_key) < part->last_key)
+		if (load_acquire(&peers->of(peers->arg, shard)->open_key) < part->last_key)
 			return false;
 	}
 	return true;
@@ -115,7 +106,7 @@ static bool read_turns(const struct wal_peers *peers, uint64_t *ret)
 	for (unsigned s = 0; s < peers->shards; s++) {
 		if (s == peers->own)
 			continue;
-		uint64_t turns = load(&peers->of(peers->arg, s)->turns);
+		uint64_t turns = load_acquire(&peers->of(peers->arg, s)->turns);
 		odd |= turns & 1;
 		*ret += turns;
 	}
@@ -132,7 +123,7 @@ static uint64_t smallest_blocked(uint64_t own_key, const struct wal_peers *peers
 		for (unsigned s = 0; s < peers->shards; s++) {
 			if (s == peers->own)
 				continue;
-			uint64_t key = load(&peers->of(peers->arg, s)->blocked_key);
+			uint64_t key = load_acquire(&peers->of(peers->arg, s)->blocked_key);
 			if (key < smallest)
 				smallest = key;
 		}
@@ -145,12 +136,12 @@ static uint64_t smallest_blocked(uint64_t own_key, const struct wal_peers *peers
 /* A predecessor may have died between two of these. */
 static void tell_blocked(struct log_words *log, uint64_t key)
 {
-	uint64_t turns = load(&log->turns);
-	if (load(&log->blocked_key) == key && (turns & 1) == 0)
+	uint64_t turns = load_acquire(&log->turns);
+	if (load_acquire(&log->blocked_key) == key && (turns & 1) == 0)
 		return;
-	store(&log->turns, turns | 1);
-	store(&log->blocked_key, key);
-	store(&log->turns, (turns | 1) + 1);
+	store_release(&log->turns, turns | 1);
+	store_release(&log->blocked_key, key);
+	store_release(&log->turns, (turns | 1) + 1);
 }
 
 /* Number of the first part from the head on that is not on the disks of all that take part. */
@@ -171,9 +162,10 @@ static uint64_t key_at(struct log_words *log, uint64_t number)
 uint64_t wal_settle(struct shardpage *page, const struct wal_peers *peers, uint64_t limit)
 {
 	struct log_words *log = &page->log;
-	uint64_t synced = load(&log->synced), told = 0;
-	uint64_t old_open = load(&log->open_key), old_synced = load(&log->synced_key);
-	uint64_t old_blocked = load(&log->blocked_key);
+	uint64_t synced = load_acquire(&log->synced), told = 0;
+	uint64_t old_open = load_acquire(&log->open_key),
+		 old_synced = load_acquire(&log->synced_key);
+	uint64_t old_blocked = load_acquire(&log->blocked_key);
 	uint64_t blocked = find_blocked(log, synced, peers), head = log->part_head;
 	tell_blocked(log, key_at(log, blocked));
 	uint64_t front = head < blocked ? smallest_blocked(key_at(log, blocked), peers) : 0;
@@ -184,7 +176,7 @@ uint64_t wal_settle(struct shardpage *page, const struct wal_peers *peers, uint6
 		told |= part->shards;
 	}
 	log->part_head = head;
-	uint64_t synced_key = log->key_base + load(&page->done), stable = synced;
+	uint64_t synced_key = log->key_base + load_acquire(&page->done), stable = synced;
 	if (synced_key < log->last_key) /* a round's, which `done` does not count */
 		synced_key = log->last_key;
 	if (head < log->part_tail && part_at(log, head)->begin < synced)
@@ -201,18 +193,19 @@ uint64_t wal_settle(struct shardpage *page, const struct wal_peers *peers, uint6
 	bool has_news = open_key != old_open || synced_key != old_synced ||
 			key_at(log, blocked) != old_blocked;
 	stable = MIN(stable, limit);
-	if (log->is_complete && stable > load(&log->stable))
-		store(&log->stable, stable);
-	if (load(&log->released) < load(&log->stable)) /* as under appendfsync always */
-		store(&log->released, load(&log->stable));
-	store(&log->open_key, open_key);
-	store(&log->synced_key, synced_key);
+	if (log->is_complete && stable > load_acquire(&log->stable))
+		store_release(&log->stable, stable);
+	if (load_acquire(&log->released) <
+	    load_acquire(&log->stable)) /* as under appendfsync always */
+		store_release(&log->released, load_acquire(&log->stable));
+	store_release(&log->open_key, open_key);
+	store_release(&log->synced_key, synced_key);
 	return has_news ? told & ~(1ull << peers->own) : 0;
 }
 
 bool wal_is_final(const struct log_words *log, uint64_t position)
 {
-	return load(&log->stable) >= position || FAULT_BREAKS("checkpoint.final");
+	return load_acquire(&log->stable) >= position || FAULT_BREAKS("checkpoint.final");
 }
 
 /* A place that stands for several is kept with the last of them only. */
@@ -252,11 +245,11 @@ void wal_note_others_error(struct log_words *log, const struct wal_peers *peers,
 			   struct wal_patience *p, bool others_sync, uint64_t now_ms)
 {
 	if (key_at(log, log->part_head) > p->key) {
-		p->key = load(&log->disk_key);
+		p->key = load_acquire(&log->disk_key);
 		p->since_ms = now_ms;
 	}
-	if (load(&log->stable) >= p->lsn || !others_sync) {
-		p->lsn = load(&log->synced);
+	if (load_acquire(&log->stable) >= p->lsn || !others_sync) {
+		p->lsn = load_acquire(&log->synced);
 		p->lsn_since_ms = now_ms;
 	}
 	bool is_overdue = now_ms - MIN(p->since_ms, p->lsn_since_ms) >= WAL_OVERDUE_MS;
@@ -272,19 +265,20 @@ void wal_note_others_error(struct log_words *log, const struct wal_peers *peers,
 
 void wal_tell_end(struct log_words *log, uint64_t end)
 {
-	store(&log->found_end, (end + 1) | (load(&log->found_end) & FOUND_LOSS));
+	store_release(&log->found_end, (end + 1) | (load_acquire(&log->found_end) & FOUND_LOSS));
 }
 
 void wal_tell_loss(struct log_words *log)
 {
-	store(&log->found_end, load(&log->found_end) | FOUND_LOSS);
+	store_release(&log->found_end, load_acquire(&log->found_end) | FOUND_LOSS);
 }
 
 enum wal_judgement wal_judge_others(const struct wal_peers *peers, bool *ret_have_frames)
 {
 	bool have_frames = false;
 	for (unsigned s = 0; s < peers->shards; s++) {
-		uint64_t end = s != peers->own ? load(&peers->of(peers->arg, s)->found_end) : 1;
+		uint64_t end =
+			s != peers->own ? load_acquire(&peers->of(peers->arg, s)->found_end) : 1;
 		if (end == 0)
 			return WAL_JUDGE_LATER;
 		have_frames |= (end & ~FOUND_LOSS) > 1;
@@ -301,14 +295,14 @@ void wal_found_fini(struct wal_found *found)
 
 void wal_tell_found(struct log_words *log, const struct wal_found *found)
 {
-	if (load(&log->found_key) != 0)
+	if (load_acquire(&log->found_key) != 0)
 		return;
 	uint64_t top = MAX(found->last_key, MAX(found->floor.key, found->complete.key));
 	for (size_t i = 0; i < found->sections.count; i++)
 		top = MAX(top, found->sections.section[i].point.key);
 	log->found_top = top + 1;
-	store(&log->cut_key, UINT64_MAX);
-	store(&log->found_key, found->last_key + 1);
+	store_release(&log->cut_key, UINT64_MAX);
+	store_release(&log->found_key, found->last_key + 1);
 }
 
 /* Does another shard that takes part not have it, or, as far as is known, cut it off? */
@@ -320,9 +314,9 @@ static bool is_missing(const struct log_part *part, const struct wal_peers *peer
 		if (shard >= peers->shards)
 			return true;
 		const struct log_words *p = peers->of(peers->arg, shard);
-		bool lacks =
-			load(&p->found_key) <= part->key && !(load(&p->found_end) & FOUND_LOSS);
-		if (lacks || load(&p->cut_key) < part->key)
+		bool lacks = load_acquire(&p->found_key) <= part->key &&
+			     !(load_acquire(&p->found_end) & FOUND_LOSS);
+		if (lacks || load_acquire(&p->cut_key) < part->key)
 			return true;
 	}
 	return false;
@@ -341,7 +335,7 @@ static uint64_t find_cut(const struct wal_found *found, const struct wal_peers *
 static bool have_looked(const struct wal_peers *peers, uint64_t times)
 {
 	for (unsigned s = 0; s < peers->shards; s++) {
-		if (s != peers->own && load(&peers->of(peers->arg, s)->looks) < times)
+		if (s != peers->own && load_acquire(&peers->of(peers->arg, s)->looks) < times)
 			return false;
 	}
 	return true;
@@ -355,7 +349,7 @@ static uint64_t largest_found(const struct log_words *own, const struct wal_peer
 		if (s == peers->own)
 			continue;
 		const struct log_words *other = peers->of(peers->arg, s);
-		if (load(&other->found_key) == 0)
+		if (load_acquire(&other->found_key) == 0)
 			return 0;
 		largest = MAX(largest, other->found_top);
 	}
@@ -371,7 +365,7 @@ static const struct log_words *words_of(const struct log_words *own, const struc
 static bool have_told(const struct log_words *log, const struct wal_peers *peers, uint64_t step)
 {
 	for (unsigned s = 0; s < peers->shards; s++) {
-		if (load(&words_of(log, peers, s)->verdict.step) < step)
+		if (load_acquire(&words_of(log, peers, s)->verdict.step) < step)
 			return false;
 	}
 	return true;
@@ -381,10 +375,11 @@ static void tell_reach(struct log_words *log, const struct wal_found *found)
 {
 	struct log_verdict *v = &log->verdict;
 	v->end = v->whole = found->end;
-	for (size_t i = found->count; i > 0 && found->part[i - 1].key >= load(&log->cut_key); i--)
+	for (size_t i = found->count;
+	     i > 0 && found->part[i - 1].key >= load_acquire(&log->cut_key); i--)
 		v->whole = found->part[i - 1].begin;
 	v->complete = found->complete;
-	store(&v->step, 1);
+	store_release(&v->step, 1);
 }
 
 static void tell_best(struct log_words *log, const struct wal_found *found,
@@ -393,15 +388,16 @@ static void tell_best(struct log_words *log, const struct wal_found *found,
 	struct wal_reach reach[BH_SHARDS_MAX];
 	for (unsigned s = 0; s < peers->shards; s++) {
 		const struct log_words *of = words_of(log, peers, s);
-		reach[s] = (struct wal_reach){ .end = of->verdict.end,
-					       .whole = of->verdict.whole,
-					       .cut_key = load(&of->cut_key),
-					       .complete = of->verdict.complete,
-					       .is_lost = load(&of->found_end) & FOUND_LOSS };
+		reach[s] =
+			(struct wal_reach){ .end = of->verdict.end,
+					    .whole = of->verdict.whole,
+					    .cut_key = load_acquire(&of->cut_key),
+					    .complete = of->verdict.complete,
+					    .is_lost = load_acquire(&of->found_end) & FOUND_LOSS };
 	}
 	log->verdict.best = wal_point_max(found->floor, wal_cut_find(&found->sections, peers->own,
 								     reach, peers->shards));
-	store(&log->verdict.step, 2);
+	store_release(&log->verdict.step, 2);
 }
 
 /* Returns true once log->verdict.cut is known. Each step is taken once in a node's life, because a
@@ -410,16 +406,16 @@ static bool agree_on_cut(struct log_words *log, const struct wal_found *found,
 			 const struct wal_peers *peers)
 {
 	struct log_verdict *v = &log->verdict;
-	if (load(&v->step) == 0)
+	if (load_acquire(&v->step) == 0)
 		tell_reach(log, found);
-	if (load(&v->step) == 1 && have_told(log, peers, 1))
+	if (load_acquire(&v->step) == 1 && have_told(log, peers, 1))
 		tell_best(log, found, peers);
-	if (load(&v->step) == 2 && have_told(log, peers, 2)) {
+	if (load_acquire(&v->step) == 2 && have_told(log, peers, 2)) {
 		for (unsigned s = 0; s < peers->shards; s++)
 			v->cut = wal_point_max(v->cut, words_of(log, peers, s)->verdict.best);
-		store(&v->step, 3);
+		store_release(&v->step, 3);
 	}
-	return load(&v->step) == 3;
+	return load_acquire(&v->step) == 3;
 }
 
 /* Of all cuts the one with the smallest key follows from what the logs have, and is found by the
@@ -432,14 +428,14 @@ enum wal_judgement wal_judge(struct log_words *log, const struct wal_found *foun
 	if (base == 0)
 		return WAL_JUDGE_LATER;
 	if (log->key_base == 0) {
-		store(&log->point_key, base); /* all new points are above the old ones */
+		store_release(&log->point_key, base); /* all new points are above the old ones */
 		log->key_base = base;
 	}
-	while ((looks = load(&log->looks)) < peers->shards) {
+	while ((looks = load_acquire(&log->looks)) < peers->shards) {
 		if (!have_looked(peers, looks))
 			return WAL_JUDGE_LATER;
-		store(&log->cut_key, find_cut(found, peers));
-		store(&log->looks, looks + 1);
+		store_release(&log->cut_key, find_cut(found, peers));
+		store_release(&log->looks, looks + 1);
 	}
 	if (!agree_on_cut(log, found, peers))
 		return WAL_JUDGE_LATER;
@@ -458,7 +454,7 @@ bool wal_has_void_needs(const struct wal_found *found, uint64_t limit,
 			const unsigned shard = (unsigned)(s->need[at] >> WAL_NEED_SHIFT);
 			if (shard < peers->shards && shard != peers->own &&
 			    (s->need[at] & WAL_NEED_LSN_MAX) >
-				    load(&peers->of(peers->arg, shard)->released))
+				    load_acquire(&peers->of(peers->arg, shard)->released))
 				return true;
 		}
 	}
@@ -491,10 +487,10 @@ void wal_judge_all(const struct wal_found *found, unsigned n, uint64_t *ret_limi
 
 bool wal_reach_stage(struct log_words *log, enum wal_stage stage, const struct wal_peers *peers)
 {
-	if (load(&log->stage) < stage)
-		store(&log->stage, stage);
+	if (load_acquire(&log->stage) < stage)
+		store_release(&log->stage, stage);
 	for (unsigned s = 0; s < peers->shards; s++) {
-		if (s != peers->own && load(&peers->of(peers->arg, s)->stage) < stage)
+		if (s != peers->own && load_acquire(&peers->of(peers->arg, s)->stage) < stage)
 			return false;
 	}
 	return true;

@@ -4,15 +4,11 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "bulkhead/base/atomic.h"
 #include "bulkhead/base/fault.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/log/frame.h"
 #include "bulkhead/store/replicated.h"
-
-static uint64_t load(const _Atomic uint64_t *word)
-{
-	return atomic_load_explicit(word, memory_order_acquire);
-}
 
 /* ---- needs that are not met yet ---- */
 
@@ -34,7 +30,8 @@ static struct wal_wait *last_wait(struct wal_sectioner *s, uint64_t lsn)
 static void await(struct wal_sectioner *s, uint64_t lsn, unsigned shard,
 		  const struct log_words *other, uint64_t released)
 {
-	last_wait(s, lsn)->of[shard] = (struct wal_awaited){ released, load(&other->released_key) };
+	last_wait(s, lsn)->of[shard] =
+		(struct wal_awaited){ released, load_acquire(&other->released_key) };
 }
 
 void wal_sectioner_init(struct wal_sectioner *s, const struct log_words *log,
@@ -45,7 +42,7 @@ void wal_sectioner_init(struct wal_sectioner *s, const struct log_words *log,
 		if (i == peers->own)
 			continue;
 		const struct log_words *other = peers->of(peers->arg, i);
-		await(s, load(&log->stable), i, other, load(&other->released));
+		await(s, load_acquire(&log->stable), i, other, load_acquire(&other->released));
 	}
 	s->is_sealed = true;
 }
@@ -54,12 +51,12 @@ void wal_sectioner_init(struct wal_sectioner *s, const struct log_words *log,
  * or dead worker does not advance it. A log that was shortened or has ended will never catch up. */
 static bool is_met(struct wal_awaited need, const struct log_words *other, uint64_t escrow_key)
 {
-	if (need.lsn <= load(&other->stable) || atomic_load(&other->number) == 0)
+	if (need.lsn <= load_acquire(&other->stable) || atomic_load(&other->number) == 0)
 		return true;
-	if (load(&other->synced) < MIN(need.lsn, load(&other->committed)))
+	if (load_acquire(&other->synced) < MIN(need.lsn, load_acquire(&other->committed)))
 		return false;
-	return need.key <= escrow_key ||
-	       (need.key <= load(&other->synced_key) && need.key < load(&other->open_key));
+	return need.key <= escrow_key || (need.key <= load_acquire(&other->synced_key) &&
+					  need.key < load_acquire(&other->open_key));
 }
 
 uint64_t wal_needs_met(struct wal_sectioner *s, uint64_t escrow_key)
@@ -80,12 +77,13 @@ uint64_t wal_needs_met(struct wal_sectioner *s, uint64_t escrow_key)
 
 static struct log_point next_point(const struct log_words *log, const struct wal_peers *peers)
 {
-	struct log_point point = { load(&log->point_key), load(&log->point_count) };
+	struct log_point point = { load_acquire(&log->point_key), load_acquire(&log->point_count) };
 	for (unsigned i = 0; i < peers->shards; i++) {
 		if (i == peers->own)
 			continue;
 		const struct log_words *other = peers->of(peers->arg, i);
-		const uint64_t key = load(&other->point_key), count = load(&other->point_count);
+		const uint64_t key = load_acquire(&other->point_key),
+			       count = load_acquire(&other->point_count);
 		point = (struct log_point){ MAX(point.key, key), MAX(point.count, count) };
 	}
 	point.count++;
@@ -99,7 +97,7 @@ static void publish_point(struct log_words *log, struct log_point point)
 {
 	if (point.count != 0)
 		atomic_store_explicit(&log->point_count, point.count, memory_order_relaxed);
-	else if (point.key > load(&log->point_key))
+	else if (point.key > load_acquire(&log->point_key))
 		atomic_store_explicit(&log->point_key, point.key, memory_order_relaxed);
 	atomic_thread_fence(memory_order_seq_cst);
 }
@@ -114,7 +112,7 @@ static unsigned read_needs(struct wal_sectioner *s, uint64_t lsn, uint64_t *ret)
 		if (i == peers->own)
 			continue;
 		const struct log_words *other = peers->of(peers->arg, i);
-		const uint64_t released = load(&other->released);
+		const uint64_t released = load_acquire(&other->released);
 		if (released == s->logged[i] && !are_unknown)
 			continue;
 		BH_ASSERT(released <= WAL_NEED_LSN_MAX);

@@ -7,6 +7,7 @@
 
 #include <sys/param.h>
 
+#include "bulkhead/base/atomic.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/store/tx.h"
@@ -24,16 +25,6 @@ struct head {
 struct cross_shard {
 	uint64_t key, shards;
 };
-
-static uint64_t load(const _Atomic uint64_t *word)
-{
-	return atomic_load_explicit(word, memory_order_acquire);
-}
-
-static void store(_Atomic uint64_t *word, uint64_t value)
-{
-	atomic_store_explicit(word, value, memory_order_release);
-}
 
 static void copy_out(const struct shardpage *page, uint64_t size, uint64_t position, void *to,
 		     uint64_t len)
@@ -99,17 +90,17 @@ static void copy_records(const struct shardpage *page, uint64_t size, uint64_t p
 bool backlog_read(const struct shardpage *page, uint64_t position, uint64_t bytes, struct buf *out)
 {
 	const struct replica_words *words = &page->replica;
-	uint64_t committed = load(&words->committed), resizes, size;
+	uint64_t committed = load_acquire(&words->committed), resizes, size;
 	buf_clear(out);
 	if (position >= committed)
-		return position >= load(&words->begin);
+		return position >= load_acquire(&words->begin);
 	do {
-		resizes = load(&words->resizes);
-		size = load(&words->size);
+		resizes = load_acquire(&words->resizes);
+		size = load_acquire(&words->size);
 		copy_records(page, size, position, committed - position, bytes, out);
 		atomic_thread_fence(memory_order_acquire);
-	} while (size != load(&words->size) || resizes != load(&words->resizes));
-	if (position >= load(&words->begin))
+	} while (size != load_acquire(&words->size) || resizes != load_acquire(&words->resizes));
+	if (position >= load_acquire(&words->begin))
 		return true;
 	buf_clear(out);
 	return false;
@@ -165,27 +156,27 @@ bool backlog_read_part(const struct shardpage *page, uint64_t position, uint64_t
 	const struct replica_words *words = &page->replica;
 	uint64_t resizes, size;
 	bool is_record;
-	if (position >= load(&words->committed))
+	if (position >= load_acquire(&words->committed))
 		return false;
 	do {
-		resizes = load(&words->resizes);
-		size = load(&words->size);
+		resizes = load_acquire(&words->resizes);
+		size = load_acquire(&words->size);
 		is_record = copy_part(page, size, position, offset, bytes, out, ret);
 		atomic_thread_fence(memory_order_acquire);
-	} while (size != load(&words->size) || resizes != load(&words->resizes));
-	return is_record && position >= load(&words->begin);
+	} while (size != load_acquire(&words->size) || resizes != load_acquire(&words->resizes));
+	return is_record && position >= load_acquire(&words->begin);
 }
 
 void backlog_reset(struct shard *sh, uint64_t bytes)
 {
 	struct replica_words *words = &sh->page->replica;
-	uint64_t begin = load(&words->begin), committed = load(&words->committed);
+	uint64_t begin = load_acquire(&words->begin), committed = load_acquire(&words->committed);
 	uint64_t end = (begin > committed ? begin : committed) + 1;
 	BH_ASSERT(bytes >= BACKLOG_BYTES_MIN && bytes <= SHARDPAGE_BACKLOG_BYTES);
-	store(&words->local_end, end);
-	store(&words->begin, end);
+	store_release(&words->local_end, end);
+	store_release(&words->begin, end);
 	atomic_thread_fence(memory_order_release); /* before the next append overwrites a record */
-	store(&words->size, bytes);
+	store_release(&words->size, bytes);
 	tx_begin(sh);
 	tx_touch_quiet(sh, &words->end, sizeof(words->end) + sizeof(words->own_end));
 	words->end = words->own_end = end;
@@ -203,19 +194,19 @@ static uint64_t size_for(uint64_t records, uint64_t bytes)
 
 bool backlog_takes(const struct shard *sh, uint64_t records, uint64_t bytes)
 {
-	return size_for(records, bytes) <= load(&sh->page->replica.size);
+	return size_for(records, bytes) <= load_acquire(&sh->page->replica.size);
 }
 
 /* Frees a little more than is needed, so that the line that readers poll is written rarely. */
 static void make_room(struct shardpage *page, uint64_t size, uint64_t end, uint64_t kept_max)
 {
 	enum { SLACK_BYTES = BACKLOG_BYTES_MIN / 4 };
-	uint64_t begin = load(&page->replica.begin);
+	uint64_t begin = load_acquire(&page->replica.begin);
 	if (end - begin <= kept_max)
 		return;
 	while (end - begin > kept_max - SLACK_BYTES)
 		begin += record_bytes(page, size, begin);
-	store(&page->replica.begin, begin);
+	store_release(&page->replica.begin, begin);
 	atomic_thread_fence(memory_order_release);
 }
 
@@ -223,23 +214,23 @@ static void resize(struct shardpage *page, uint64_t to)
 {
 	struct replica_words *words = &page->replica;
 	uint8_t *ring = (uint8_t *)page + SHARDPAGE_BACKLOG_OFFSET;
-	const uint64_t from = load(&words->size), unit = from < to ? from : to;
+	const uint64_t from = load_acquire(&words->size), unit = from < to ? from : to;
 	BH_ASSERT(from % unit == 0 && to % unit == 0 && to <= SHARDPAGE_BACKLOG_BYTES);
 	make_room(page, from, words->end, unit);
-	for (uint64_t at = load(&words->begin), len; at < words->end; at += len) {
+	for (uint64_t at = load_acquire(&words->begin), len; at < words->end; at += len) {
 		len = unit - at % unit;
 		len = len < words->end - at ? len : words->end - at;
 		if (at % to != at % from)
 			memcpy(ring + at % to, ring + at % from, len);
 	}
-	store(&words->resizes, load(&words->resizes) + 1);
-	store(&words->size, to);
+	store_release(&words->resizes, load_acquire(&words->resizes) + 1);
+	store_release(&words->size, to);
 	atomic_thread_fence(memory_order_release); /* before the old layout is overwritten */
 }
 
 bool backlog_grow(struct shard *sh, uint64_t records, uint64_t bytes)
 {
-	const uint64_t size = load(&sh->page->replica.size);
+	const uint64_t size = load_acquire(&sh->page->replica.size);
 	const uint64_t needed = roundup(size_for(records, bytes), size);
 	if (needed > SHARDPAGE_BACKLOG_BYTES)
 		return false;
@@ -250,7 +241,7 @@ bool backlog_grow(struct shard *sh, uint64_t records, uint64_t bytes)
 
 void backlog_shrink(struct shard *sh, uint64_t bytes)
 {
-	if (load(&sh->page->replica.size) != bytes)
+	if (load_acquire(&sh->page->replica.size) != bytes)
 		resize(sh->page, bytes);
 	(void)region_punch(sh->page, SHARDPAGE_BACKLOG_OFFSET + bytes,
 			   SHARDPAGE_BACKLOG_BYTES - bytes);
@@ -259,12 +250,12 @@ void backlog_shrink(struct shard *sh, uint64_t bytes)
 void backlog_drop(struct shard *sh, uint64_t position)
 {
 	struct replica_words *words = &sh->page->replica;
-	const uint64_t size = load(&words->size);
-	uint64_t begin = load(&words->begin);
+	const uint64_t size = load_acquire(&words->size);
+	uint64_t begin = load_acquire(&words->begin);
 	BH_ASSERT(!sh->tx.is_open && position <= words->end);
 	while (begin < position)
 		begin += record_bytes(sh->page, size, begin);
-	store(&words->begin, begin);
+	store_release(&words->begin, begin);
 	atomic_thread_fence(memory_order_release);
 	const uint64_t offset = words->end % size, unused = size - (words->end - begin);
 	const uint64_t before_wrap = MIN(unused, size - offset);
@@ -283,9 +274,9 @@ uint64_t backlog_begin(struct shard *sh, enum backlog_kind kind, uint64_t bytes)
 		.bytes = (uint32_t)(sizeof(head) + (cross.shards ? sizeof(cross) : 0) + bytes),
 		.kind = (uint16_t)kind,
 		.is_cross_shard = cross.shards != 0,
-		.lsn = load(&sh->page->log.end),
+		.lsn = load_acquire(&sh->page->log.end),
 	};
-	uint64_t size = load(&words->size);
+	uint64_t size = load_acquire(&words->size);
 	make_room(sh->page, size, words->end + head.bytes, size);
 	uint64_t offset = copy_in(sh->page, size, words->end % size, &head, sizeof(head));
 	if (head.is_cross_shard)
@@ -296,7 +287,7 @@ uint64_t backlog_begin(struct shard *sh, enum backlog_kind kind, uint64_t bytes)
 	tx_touch_quiet(sh, &words->end, sizeof(words->end) + sizeof(words->own_end));
 	words->end += head.bytes;
 	if (kind != BACKLOG_MERGED)
-		store(&words->local_end, words->end);
+		store_release(&words->local_end, words->end);
 	if (kind == BACKLOG_OWN || kind == BACKLOG_OMITTED)
 		words->own_end = words->end;
 	if (kind == BACKLOG_OMITTED) {
@@ -308,7 +299,7 @@ uint64_t backlog_begin(struct shard *sh, enum backlog_kind kind, uint64_t bytes)
 
 uint64_t backlog_write(struct shard *sh, uint64_t offset, struct slice part)
 {
-	return copy_in(sh->page, load(&sh->page->replica.size), offset, part.ptr, part.len);
+	return copy_in(sh->page, load_acquire(&sh->page->replica.size), offset, part.ptr, part.len);
 }
 
 void backlog_append(struct shard *sh, enum backlog_kind kind, struct slice payload)
@@ -328,11 +319,12 @@ void backlog_claim(struct shard *sh)
 void backlog_publish(struct shard *sh)
 {
 	struct replica_words *words = &sh->page->replica;
-	uint64_t done = load(&sh->page->done);
-	if (words->end == load(&words->committed) &&
-	    words->own_end == load(&words->committed_own) && done == load(&words->committed_done))
+	uint64_t done = load_acquire(&sh->page->done);
+	if (words->end == load_acquire(&words->committed) &&
+	    words->own_end == load_acquire(&words->committed_own) &&
+	    done == load_acquire(&words->committed_done))
 		return;
-	store(&words->committed, words->end);
-	store(&words->committed_own, words->own_end);
-	store(&words->committed_done, done);
+	store_release(&words->committed, words->end);
+	store_release(&words->committed_own, words->own_end);
+	store_release(&words->committed_done, done);
 }

@@ -7,12 +7,8 @@
  *
  * A shard that works is soon beyond the escrow's key, and one that stands still runs nothing.
  */
+#include "bulkhead/base/atomic.h"
 #include "agent.h"
-
-static uint64_t load(const _Atomic uint64_t *word)
-{
-	return atomic_load_explicit(word, memory_order_acquire);
-}
 
 /* Of a worker that lives also what is only prepared counts: it may be committed any moment. */
 static bool has_gone_on(struct agent *a, unsigned shard, const struct escrow *e)
@@ -22,24 +18,24 @@ static bool has_gone_on(struct agent *a, unsigned shard, const struct escrow *e)
 	atomic_thread_fence(memory_order_acquire); /* after all that was read in the rings */
 	if (kept == e->head.key || __atomic_load_n(&log->last_key, __ATOMIC_RELAXED) <= kept)
 		return false;
-	return !stand_in(a, shard) || load(&log->committed_key) > kept;
+	return !stand_in(a, shard) || load_acquire(&log->committed_key) > kept;
 }
 
 /* What a home has read here must not be lost when what it made of that is kept. */
 static bool is_synced(struct agent *a, unsigned shard)
 {
 	const struct log_words *log = &a->shard[shard].page->log;
-	uint64_t end = stand_in(a, shard) ? load(&log->committed) : load(&log->end);
-	return load(&log->synced) >= end;
+	uint64_t end = stand_in(a, shard) ? load_acquire(&log->committed) : load_acquire(&log->end);
+	return load_acquire(&log->synced) >= end;
 }
 
 /* Recovery keeps the cut at the escrow's operations, so that has to be on the disks (log/cut.h). */
 static bool lacks_released(struct agent *a, unsigned shard)
 {
 	const struct log_words *log = &a->shard[shard].page->log;
-	if (load(&log->synced) < a->shard[shard].released)
+	if (load_acquire(&log->synced) < a->shard[shard].released)
 		(void)stand_in(a, shard);
-	return load(&log->synced) < a->shard[shard].released;
+	return load_acquire(&log->synced) < a->shard[shard].released;
 }
 
 /* A round is in no request ring, so the escrow cannot stand in for it (crdt/cut.c). */
@@ -59,7 +55,7 @@ bool survey_all(struct agent *a, struct escrow *e, unsigned *ret_shard)
 	e->head = (struct escrow_head){ .key = e->head.key };
 	buf_clear(&e->parts);
 	for (unsigned s = 0; s < a->order.shards; s++) {
-		uint64_t key = load(&a->shard[s].page->log.disk_key);
+		uint64_t key = load_acquire(&a->shard[s].page->log.disk_key);
 		e->head.kept[s] = key < e->head.key ? key : e->head.key;
 		/* Nothing is copied in vain. */
 		if (!has_log(a, s) || lacks_released(a, s) || has_gone_on(a, s, e)) {

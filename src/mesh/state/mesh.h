@@ -11,6 +11,7 @@
 #ifndef BULKHEAD_MESH_STATE_MESH_H
 #define BULKHEAD_MESH_STATE_MESH_H
 
+#include "bulkhead/base/atomic.h"
 #include "bulkhead/base/colocate.h"
 #include "bulkhead/base/fault.h"
 #include "bulkhead/base/num.h"
@@ -598,11 +599,6 @@ static inline uint64_t memory_share(const struct mesh *m, enum pool pool)
 static inline uint64_t link_held_bytes_max(const struct mesh *m)
 {
 	return memory_share(m, POOL_HELD_DELTAS);
-}
-
-static inline uint64_t load_acquire(const _Atomic uint64_t *word)
-{
-	return atomic_load_explicit(word, memory_order_acquire);
 }
 
 static inline uint64_t elapsed_us(const struct mesh *m, uint64_t since_us)

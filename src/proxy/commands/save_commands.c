@@ -12,6 +12,7 @@
  */
 #include <string.h>
 
+#include "bulkhead/base/atomic.h"
 #include "bulkhead/base/list.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/info/checkpoints.h"
@@ -25,11 +26,6 @@
 #define NEEDS_WAL "ERR reloading from disk requires appendonly yes"
 #define NO_RDB "ERR the RDB file could not be written. Check logs."
 #define LOOK_S 0.01
-
-static uint64_t load(const _Atomic uint64_t *word)
-{
-	return atomic_load_explicit(word, memory_order_acquire);
-}
 
 /* Returns false if a shard is down. The client then waits for it, or has been told which it is. */
 static bool has_all_shards(struct client *c)
@@ -159,13 +155,14 @@ static bool is_over(const struct save *s, const char **ret_error)
 		return true;
 	}
 	if (!s->has_wal) {
-		bool is_answered = load(&snapshots->answered) >= s->saved[0];
-		*ret_error = load(&snapshots->saved) >= s->saved[0] ? NULL : NO_RDB;
+		bool is_answered = load_acquire(&snapshots->answered) >= s->saved[0];
+		*ret_error = load_acquire(&snapshots->saved) >= s->saved[0] ? NULL : NO_RDB;
 		return is_answered;
 	}
 	for (unsigned i = 0; i < proxy.shard_count; i++) {
 		const struct checkpoint_words *c = &proxy.shards[i].page->checkpoint;
-		if (load(&c->answered) < s->saved[i] || load(&c->reloaded) < s->reloaded[i])
+		if (load_acquire(&c->answered) < s->saved[i] ||
+		    load_acquire(&c->reloaded) < s->reloaded[i])
 			return false;
 		if (s->with_checkpoint &&
 		    atomic_load_explicit(&c->error, memory_order_relaxed) != 0)
@@ -223,8 +220,8 @@ static void on_asked(struct pending *p, void *arg)
 	}
 	for (unsigned i = 0; i < proxy.shard_count; i++) {
 		const struct checkpoint_words *w = &proxy.shards[i].page->checkpoint;
-		s->saved[i] = load(&w->wanted);
-		s->reloaded[i] = load(&w->reload_wanted);
+		s->saved[i] = load_acquire(&w->wanted);
+		s->reloaded[i] = load_acquire(&w->reload_wanted);
 	}
 	s->is_asked = true;
 }

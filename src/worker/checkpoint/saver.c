@@ -24,6 +24,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "bulkhead/base/atomic.h"
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
@@ -80,16 +81,6 @@ static struct checkpoint_words *words(const struct saver *s)
 	return &s->w->page->checkpoint;
 }
 
-static uint64_t load(const _Atomic uint64_t *word)
-{
-	return atomic_load_explicit(word, memory_order_acquire);
-}
-
-static void store(_Atomic uint64_t *word, uint64_t value)
-{
-	atomic_store_explicit(word, value, memory_order_release);
-}
-
 /* ---- start ---- */
 
 void saver_prepare(struct worker *w)
@@ -105,18 +96,18 @@ void saver_prepare(struct worker *w)
 	s->state = SAVER_GIVES_UP; /* what a predecessor may have begun */
 	/* If it was the checkpoint that ended the predecessor, another one would do so again. */
 	bool is_same_log = w->page->log.number == w->go.log;
-	if (is_same_log && load(&c->begun_ms) != 0 &&
+	if (is_same_log && load_acquire(&c->begun_ms) != 0 &&
 	    (++c->deaths == DEATHS_MAX || w->go.mode == START_COLD || w->go.mode == START_VERIFY)) {
 		log_error("shard %u: checkpoint abandoned because %s while writing it", w->index,
 			  c->deaths > 1 ? "workers died repeatedly" : "the worker crashed");
 		s->again_ms = clock_mono_ms() + AGAIN_MS;
 		atomic_store_explicit(&c->error, ECANCELED, memory_order_relaxed);
-		store(&c->files_answered, c->files_wanted);
-		store(&c->answered, c->wanted);
+		store_release(&c->files_answered, c->files_wanted);
+		store_release(&c->answered, c->wanted);
 		c->deaths = 0;
 	}
-	store(&c->begun_ms, 0);
-	store(&c->waits_for, 0);
+	store_release(&c->begun_ms, 0);
+	store_release(&c->waits_for, 0);
 	w->saver = s;
 	copier_init(&s->copier, w, COPIER_OF_CHECKPOINTS);
 }
@@ -125,7 +116,7 @@ void saver_prepare(struct worker *w)
 void saver_stop(struct worker *w)
 {
 	if (w->saver)
-		store(&words(w->saver)->begun_ms, 0);
+		store_release(&words(w->saver)->begun_ms, 0);
 }
 
 static enum log_base base(const struct saver *s)
@@ -160,7 +151,7 @@ static void begin(struct saver *s)
 	s->is_due = s->has_joined = false;
 	s->call = saver_last_call(s->w);
 	words(s)->progress = 0;
-	store(&words(s)->begun_ms, clock_real_ms());
+	store_release(&words(s)->begun_ms, clock_real_ms());
 	s->state = SAVER_ASKS;
 	log_leave_file(s->w);
 	ask(s, LOG_CHECKPOINT_NEW, 0);
@@ -174,11 +165,12 @@ static void end(struct saver *s, int error)
 	c->took_ms = (clock_mono_ns() - s->begun_ns) / 1000000;
 	atomic_store_explicit(&c->error, (uint32_t)error, memory_order_relaxed);
 	c->deaths = 0;
-	store(&c->heard, s->call);
-	store(&c->files_answered, s->files);
-	store(&c->waits_for, 0);
-	store(&c->begun_ms, 0);
-	store(&c->answered, s->covers); /* last: for who is answered now, nothing is under way */
+	store_release(&c->heard, s->call);
+	store_release(&c->files_answered, s->files);
+	store_release(&c->waits_for, 0);
+	store_release(&c->begun_ms, 0);
+	store_release(&c->answered,
+		      s->covers); /* last: for who is answered now, nothing is under way */
 }
 
 /* Everybody who has asked so far is told. */
@@ -187,8 +179,8 @@ static void fail(struct saver *s, int err, const char *what)
 	log_error("the checkpoint of shard %u has failed: %s: %s; the WAL is kept", s->w->index,
 		  what, strerror(-err));
 	copier_stop(&s->copier);
-	s->covers = load(&words(s)->wanted);
-	s->files = load(&words(s)->files_wanted);
+	s->covers = load_acquire(&words(s)->wanted);
+	s->files = load_acquire(&words(s)->files_wanted);
 	s->again_ms = clock_mono_ms() + AGAIN_MS;
 	s->state = SAVER_GIVES_UP;
 	end(s, -err);
@@ -228,12 +220,12 @@ static void begin_copy(struct saver *s)
 static void note_cut(struct saver *s)
 {
 	struct log_words *log = &s->w->page->log;
-	s->cut = load(&log->end);
-	s->file = load(&log->file);
+	s->cut = load_acquire(&log->end);
+	s->file = load_acquire(&log->file);
 	s->changes = log->changes;
 	s->dirty = log->dirty;
-	s->covers = load(&words(s)->wanted);
-	s->files = load(&words(s)->files_wanted);
+	s->covers = load_acquire(&words(s)->wanted);
+	s->files = load_acquire(&words(s)->files_wanted);
 	s->state = SAVER_WRITES;
 }
 
@@ -262,7 +254,7 @@ static bool finish_writing(struct saver *s)
 		return false; /* recovery learns the checkpoint's point from that section */
 	} else {
 		close_file(s);
-		store(&words(s)->waits_for, load(&s->w->page->log.end));
+		store_release(&words(s)->waits_for, load_acquire(&s->w->page->log.end));
 		log_hurry(s->w);
 		s->state = SAVER_WAITS;
 	}
@@ -277,7 +269,7 @@ static bool wait_for_log(struct saver *s)
 		fail(s, -(int)error, "the WAL cannot be written");
 		return true;
 	}
-	if (!wal_is_final(&s->w->page->log, load(&words(s)->waits_for)))
+	if (!wal_is_final(&s->w->page->log, load_acquire(&words(s)->waits_for)))
 		return false;
 	ask(s, LOG_CHECKPOINT_KEEP, s->file);
 	s->state = SAVER_NAMES;
@@ -365,7 +357,7 @@ static bool rest(struct saver *s)
 	const struct checkpoint_words *c = words(s);
 	if (s->has_covered)
 		return false; /* these first */
-	if (load(&c->wanted) != load(&c->answered) || s->is_due ||
+	if (load_acquire(&c->wanted) != load_acquire(&c->answered) || s->is_due ||
 	    (base(s) != LOG_BASE_COUNTS && words(s)->error == 0)) {
 		if (base(s) == LOG_BASE_NONE && !saver_may_begin_log(s->w))
 			return false;
@@ -373,8 +365,8 @@ static bool rest(struct saver *s)
 		return true;
 	}
 	/* The successor sees to that, which needs the end of the log on the disk. */
-	if (load(&c->reload_wanted) != load(&c->reloaded) && s->w->page->log.error == 0 &&
-	    base(s) == LOG_BASE_COUNTS)
+	if (load_acquire(&c->reload_wanted) != load_acquire(&c->reloaded) &&
+	    s->w->page->log.error == 0 && base(s) == LOG_BASE_COUNTS)
 		s->w->is_stopping = true;
 	return false;
 }
@@ -420,7 +412,7 @@ static void postpone(struct saver *s)
 {
 	log_info("the checkpoint of shard %u is postponed for an export", s->w->index);
 	copier_stop(&s->copier);
-	store(&words(s)->begun_ms, 0);
+	store_release(&words(s)->begun_ms, 0);
 	s->state = SAVER_GIVES_UP;
 }
 
@@ -476,7 +468,7 @@ void saver_tick(struct worker *w)
 	if (clock_mono_ms() < s->again_ms)
 		return;
 	saver_call(w);
-	s->is_due = saver_last_call(w) != load(&words(s)->heard) || saver_log_is_long(w);
+	s->is_due = saver_last_call(w) != load_acquire(&words(s)->heard) || saver_log_is_long(w);
 }
 
 bool saver_needs_tick(const struct worker *w)

@@ -1,6 +1,7 @@
 /* When a checkpoint is made that nobody has asked for: when the shard's log has become long, and by
  * the setting `save`, which counts the changes of all shards. Shard 0 decides about that, and calls
  * the others by a word in its page. */
+#include "bulkhead/base/atomic.h"
 #include "bulkhead/base/settings.h"
 #include "bulkhead/command/exec.h"
 #include "checkpoint/saver-local.h"
@@ -10,21 +11,16 @@
 enum { FILES_MAX = 16 };
 enum { STAGED_WAL_FACTOR = 2 }; /* data is longer in the WAL than in memory */
 
-static uint64_t load(const _Atomic uint64_t *word)
-{
-	return atomic_load_explicit(word, memory_order_acquire);
-}
-
 /* As Redis decides it, for the shard's share. */
 bool saver_log_is_long(const struct worker *w)
 {
 	const struct settings *set = &w->settings;
 	const struct checkpoint_words *c = &w->page->checkpoint;
-	uint64_t since = load(&w->page->log.end) - c->cut;
+	uint64_t since = load_acquire(&w->page->log.end) - c->cut;
 	if (since > 0 && c->cut < w->compressor.crowded_lsn)
 		return true;
 	/* Each start begins a file. */
-	if (since > 0 && load(&w->page->log.file) > c->first_file + FILES_MAX)
+	if (since > 0 && load_acquire(&w->page->log.file) > c->first_file + FILES_MAX)
 		return true;
 	/* A peer's copy is no growth until it is adopted, because a checkpoint would then write it
 	 * again. Meanwhile it would hold one more copy of each element. */
@@ -52,13 +48,13 @@ bool saver_may_begin_log(struct worker *w)
 static bool count_file_changes(const struct worker *w, uint64_t *ret_changes, uint64_t *ret_ms)
 {
 	const struct node_exports *x = &w->clock->exports;
-	const uint64_t tried = load(&x->tried_saves) >> 32,
-		       called = load(&w->page->checkpoint.called);
-	uint64_t requests = UINT64_MAX, changes = -load(&w->clock->snapshots.changes);
+	const uint64_t tried = load_acquire(&x->tried_saves) >> 32,
+		       called = load_acquire(&w->page->checkpoint.called);
+	uint64_t requests = UINT64_MAX, changes = -load_acquire(&w->clock->snapshots.changes);
 	for (unsigned i = 0; i < w->shards; i++) {
 		const struct shardpage *page = worker_page_of(w, i);
-		const uint64_t files = load(&page->checkpoint.files_wanted);
-		if (load(&page->checkpoint.heard) != called)
+		const uint64_t files = load_acquire(&page->checkpoint.files_wanted);
+		if (load_acquire(&page->checkpoint.heard) != called)
 			return false;
 		requests = files + called < requests ? files + called : requests;
 		changes += page->changes;
@@ -66,7 +62,7 @@ static bool count_file_changes(const struct worker *w, uint64_t *ret_changes, ui
 	if (requests > tried || x->has_failed)
 		return false;
 	*ret_changes = changes;
-	*ret_ms = clockpage_age_ms(w->clock, load(&x->saved_ms));
+	*ret_ms = clockpage_age_ms(w->clock, load_acquire(&x->saved_ms));
 	return true;
 }
 
@@ -77,7 +73,8 @@ static bool count_changes(const struct worker *w, uint64_t *ret_changes, uint64_
 	for (unsigned i = 0; i < w->shards; i++) {
 		const struct shardpage *page = worker_page_of(w, i);
 		const struct checkpoint_words *c = &page->checkpoint;
-		if (load(&c->begun_ms) != 0 || load(&c->heard) != load(&w->page->checkpoint.called))
+		if (load_acquire(&c->begun_ms) != 0 ||
+		    load_acquire(&c->heard) != load_acquire(&w->page->checkpoint.called))
 			return false;
 		changes += page->log.changes - c->changes;
 		if (c->saved_ms < saved_ms)
@@ -121,5 +118,5 @@ void saver_call(struct worker *w)
 
 uint64_t saver_last_call(const struct worker *w)
 {
-	return load(&worker_page_of(w, 0)->checkpoint.called);
+	return load_acquire(&worker_page_of(w, 0)->checkpoint.called);
 }

@@ -19,6 +19,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "bulkhead/base/atomic.h"
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/fault.h"
@@ -55,11 +56,6 @@ enum {
 	CALM_MS = 500,
 	TICK_RELEASE_BYTES = 4 << 20,
 };
-
-static uint64_t load(const _Atomic uint64_t *word)
-{
-	return atomic_load_explicit(word, memory_order_acquire);
-}
 
 static struct log_words *words(const struct worker *w)
 {
@@ -153,12 +149,13 @@ void log_begin_files(struct worker_log *log)
 
 static bool is_written(struct worker_log *log)
 {
-	return load(&words(log->w)->written) == load(&words(log->w)->committed);
+	return load_acquire(&words(log->w)->written) == load_acquire(&words(log->w)->committed);
 }
 
 bool log_is_synced(struct worker_log *log)
 {
-	return is_written(log) && load(&words(log->w)->synced) == load(&words(log->w)->committed) &&
+	return is_written(log) &&
+	       load_acquire(&words(log->w)->synced) == load_acquire(&words(log->w)->committed) &&
 	       log->writer.file.fd >= 0;
 }
 
@@ -247,8 +244,8 @@ static bool may_end(struct worker_log *log)
 {
 	const struct log_words *l = words(log->w);
 	uint64_t waited_ms = clock_mono_ms() - log->stopped_ms;
-	return load(&l->stable) == load(&l->end) || !is_wanted(log) || has_live_proxy(log->w) ||
-	       waited_ms >= FINAL_MS ||
+	return load_acquire(&l->stable) == load_acquire(&l->end) || !is_wanted(log) ||
+	       has_live_proxy(log->w) || waited_ms >= FINAL_MS ||
 	       waited_ms >= (uint64_t)log->w->settings.shutdown_deadline_ms / 2;
 }
 
@@ -295,10 +292,10 @@ void log_stop(struct worker *w)
 static void hand_over(struct worker_log *log)
 {
 	struct log_words *l = words(log->w);
-	uint64_t end = load(&l->end);
+	uint64_t end = load_acquire(&l->end);
 	if (end != wal_kept_lsn(l))
 		mirror_file_update(log);
-	if (end == load(&l->committed))
+	if (end == load_acquire(&l->committed))
 		return;
 	/* Other shards acknowledge later writes once this is synced. If this worker crashes, those
 	 * can leave for the peers only behind its parts. */
@@ -329,7 +326,7 @@ static bool ends_pacing(struct worker_log *log)
 	if (log->wal.unwritten_max == UINT64_MAX ||
 	    (log->told_error == 0 && clock_mono_ms() - log->room_ms < PACING_MS_MAX))
 		return false;
-	stalled_at = load(&words(log->w)->written);
+	stalled_at = load_acquire(&words(log->w)->written);
 	log->wal.unwritten_max = UINT64_MAX;
 	return true;
 }
@@ -398,8 +395,8 @@ uint64_t log_settle(struct worker_log *log)
 	struct worker *w = log->w;
 	uint64_t escrow_key = 0;
 	for (unsigned s = 0; s < w->shards; s++)
-		escrow_key = MAX(escrow_key, load(&w->clock->escrow.kept[s]));
-	wal_keep(words(w), load(&w->clock->escrow.kept[w->index]));
+		escrow_key = MAX(escrow_key, load_acquire(&w->clock->escrow.kept[s]));
+	wal_keep(words(w), load_acquire(&w->clock->escrow.kept[w->index]));
 	return wal_settle(w->page, &log->peers, wal_needs_met(sectioner(log), escrow_key));
 }
 
@@ -407,21 +404,21 @@ uint64_t log_settle(struct worker_log *log)
 
 static bool is_unsynced(const struct worker *w)
 {
-	return load(&words(w)->synced) != load(&words(w)->committed);
+	return load_acquire(&words(w)->synced) != load_acquire(&words(w)->committed);
 }
 
 static bool is_any_urgent(const struct worker *w)
 {
 	for (unsigned s = 0; s < w->shards; s++) {
 		const struct log_words *l = &worker_page_of(w, s)->log;
-		const uint64_t urgent = load(&l->urgent);
-		if (urgent != 0 && urgent > load(&l->stable))
+		const uint64_t urgent = load_acquire(&l->urgent);
+		if (urgent != 0 && urgent > load_acquire(&l->stable))
 			return true;
 	}
 	/* A batch that the escrow has ended lacks this shard's requests until they are synced. */
-	return load(&w->clock->escrow.is_pending) ||
-	       load(&words(w)->disk_key) <
-		       MIN(load(&words(w)->committed_key), load(&w->clock->escrow.key));
+	return load_acquire(&w->clock->escrow.is_pending) ||
+	       load_acquire(&words(w)->disk_key) < MIN(load_acquire(&words(w)->committed_key),
+						       load_acquire(&w->clock->escrow.key));
 }
 
 static void sync_now(struct worker_log *log)
@@ -441,7 +438,7 @@ static void sync_if_urgent(struct worker_log *log)
 
 static void urge_others(struct worker *w, uint64_t lsn)
 {
-	if (lsn <= load(&words(w)->urgent) || lsn <= load(&words(w)->stable))
+	if (lsn <= load_acquire(&words(w)->urgent) || lsn <= load_acquire(&words(w)->stable))
 		return;
 	wal_seal_needs(sectioner(w->log));
 	atomic_store_explicit(&words(w)->urgent, lsn, memory_order_release);
@@ -457,11 +454,12 @@ static void urge_if_overdue(struct worker_log *log)
 	const struct log_words *l = words(log->w);
 	const bool has_late_part = l->part_head != l->part_tail &&
 				   clock_mono_ms() - log->patience.since_ms >= LATE_PART_MS;
-	const bool is_idle = load(&l->synced) == load(&l->end) && l->part_head == l->part_tail;
+	const bool is_idle =
+		load_acquire(&l->synced) == load_acquire(&l->end) && l->part_head == l->part_tail;
 	if (log->fsync == FSYNC_NO &&
-	    (has_late_part || is_idle || load(&l->file) != log->last_file))
-		urge_others(log->w, load(&l->synced));
-	log->last_file = load(&l->file);
+	    (has_late_part || is_idle || load_acquire(&l->file) != log->last_file))
+		urge_others(log->w, load_acquire(&l->synced));
+	log->last_file = load_acquire(&l->file);
 }
 
 void log_serve_others(struct worker *w)
@@ -478,7 +476,7 @@ static uint64_t find_waiting(const struct worker *w)
 	uint64_t waiting = 0;
 	for (unsigned s = 0; s < w->shards; s++) {
 		const struct log_words *l = s != w->index ? &w->peers[s].page->log : NULL;
-		if (l && load(&l->stable) < load(&l->synced))
+		if (l && load_acquire(&l->stable) < load_acquire(&l->synced))
 			waiting |= 1ull << s;
 	}
 	return waiting;
@@ -490,8 +488,8 @@ static uint64_t find_waiting(const struct worker *w)
 static void free_long_frame(struct worker_log *log)
 {
 	struct worker *w = log->w;
-	uint64_t end = load(&words(w)->long_end);
-	if (load(&words(w)->written) < end)
+	uint64_t end = load_acquire(&words(w)->long_end);
+	if (load_acquire(&words(w)->written) < end)
 		return;
 	spill_keep(NULL); /* also after a rollback */
 	if (end == w->freed_long_frame)
@@ -503,7 +501,7 @@ static void free_long_frame(struct worker_log *log)
 static bool has_pages_to_release(const struct worker_log *log)
 {
 	return SHARDPAGE_LOG_BYTES >= RELEASE_BYTES &&
-	       log->released + RELEASE_BYTES <= load(&words(log->w)->written);
+	       log->released + RELEASE_BYTES <= load_acquire(&words(log->w)->written);
 }
 
 /* Returns up to `bytes` of the buffer's written pages to the kernel. */
@@ -511,7 +509,7 @@ static void release_buffer(struct worker_log *log, uint64_t bytes)
 {
 	struct worker *w = log->w;
 	const uint64_t size = SHARDPAGE_LOG_BYTES;
-	const uint64_t end = load(&words(w)->end) + w->shard.journal.staged;
+	const uint64_t end = load_acquire(&words(w)->end) + w->shard.journal.staged;
 	if (log->released + size < end) /* the ring has wrapped over these */
 		log->released = (end - size + RELEASE_BYTES - 1) / RELEASE_BYTES * RELEASE_BYTES;
 	for (; bytes >= RELEASE_BYTES && has_pages_to_release(log); bytes -= RELEASE_BYTES) {
@@ -532,7 +530,7 @@ void log_tick(struct worker *w)
 	struct worker_log *log = w->log;
 	if (!log || log->order == WRITER_WAITS)
 		return;
-	const uint64_t end = load(&words(w)->end), now_ms = clock_mono_ms();
+	const uint64_t end = load_acquire(&words(w)->end), now_ms = clock_mono_ms();
 	if ((end - log->tick_end) * (uint64_t)w->settings.hz >= BUSY_BYTES_PER_S)
 		log->busy_ms = now_ms;
 	log->tick_end = end;
@@ -545,7 +543,7 @@ void log_tick(struct worker *w)
 static bool waits_for_others(const struct worker *w)
 {
 	const struct log_words *l = words(w);
-	return l->part_head != l->part_tail || load(&l->stable) < load(&l->synced);
+	return l->part_head != l->part_tail || load_acquire(&l->stable) < load_acquire(&l->synced);
 }
 
 bool log_needs_tick(const struct worker *w)
@@ -582,7 +580,7 @@ void log_note_client(struct worker *w, uint64_t client_id)
 	if (w->shard.journal.frame.len == 0 || client_id == log->last_writer)
 		return;
 	log->last_writer = client_id;
-	atomic_store_explicit(&log->writers, load(&log->writers) + 1, memory_order_relaxed);
+	atomic_store_explicit(&log->writers, load_acquire(&log->writers) + 1, memory_order_relaxed);
 }
 
 /* It reads every shard's page, so not in every turn, unless writes are being refused. */
@@ -601,7 +599,7 @@ static void watch_others(struct worker_log *log)
 static bool is_settling_due(const struct worker_log *log, bool is_writing)
 {
 	const struct worker *w = log->w;
-	if (load(&words(w)->synced) != log->last_synced || words(w)->others_error != 0)
+	if (load_acquire(&words(w)->synced) != log->last_synced || words(w)->others_error != 0)
 		return true;
 	return waits_for_others(w) && (log->fsync == FSYNC_ALWAYS || !is_writing ||
 				       w->last_ns - log->settled_ns >= SETTLE_NS);
@@ -610,14 +608,14 @@ static bool is_settling_due(const struct worker_log *log, bool is_writing)
 static void settle_and_tell(struct worker_log *log)
 {
 	struct worker *w = log->w;
-	const uint64_t synced = load(&words(w)->synced);
+	const uint64_t synced = load_acquire(&words(w)->synced);
 	const bool has_synced = synced != log->last_synced;
 	log->last_synced = synced;
 	log->settled_ns = w->last_ns;
 	uint64_t tell = log_settle(log);
 	/* Each operation is final when the others have heard of the one before it. Where shards
 	 * work, they hear of it soon; where all is quiet, they sleep. */
-	const bool is_quiet = synced == load(&words(w)->end);
+	const bool is_quiet = synced == load_acquire(&words(w)->end);
 	if (log->fsync != FSYNC_ALWAYS && (has_synced || (is_quiet && tell != 0)))
 		tell = (is_quiet ? tell : 0) | find_waiting(w);
 	else if (log->fsync != FSYNC_ALWAYS)
@@ -650,14 +648,14 @@ static void wake_withholding(struct worker_log *log)
 static void serve_disk_waits(struct worker_log *log)
 {
 	struct worker *w = log->w;
-	const uint64_t stable = load(&words(w)->stable);
+	const uint64_t stable = load_acquire(&words(w)->stable);
 	const bool has_news = stable != log->told_stable;
 	uint64_t requests = 0;
 	log->told_stable = stable;
 	if (has_news)
 		atomic_thread_fence(memory_order_seq_cst);
 	for (unsigned slot = 0; slot < w->proxy_count; slot++) {
-		requests += load(&w->proxypages[slot]->sync_requests);
+		requests += load_acquire(&w->proxypages[slot]->sync_requests);
 		if (has_news && (w->live_proxies >> slot & 1) &&
 		    w->proxypages[slot]->disk_waits != 0)
 			doorbell_ring(&w->proxy_bells[slot]);
@@ -679,13 +677,13 @@ void log_turn(struct worker *w)
 	log->wal.unwritten_max = UINT64_MAX;
 	if (is_node_small(w)) {
 		release_buffer(log, SHARDPAGE_LOG_BYTES);
-		if (load(&words(w)->written) != stalled_at)
+		if (load_acquire(&words(w)->written) != stalled_at)
 			log->wal.unwritten_max =
 				pool_limit(POOL_TIGHT_WAL, w->shard.node_part_bytes) +
 				w->usage.room_bytes / w->shards / 2;
 		claim_note_growth(w);
 	}
-	const uint64_t end = load(&words(w)->end);
+	const uint64_t end = load_acquire(&words(w)->end);
 	const bool is_writing = end != log->turn_end;
 	log->turn_end = end;
 	if (is_settling_due(log, is_writing))
@@ -705,14 +703,14 @@ void log_hurry(struct worker *w)
 {
 	if (w->log->order != WRITER_WAITS) {
 		hand_over(w->log);
-		urge_others(w, load(&words(w)->committed));
+		urge_others(w, load_acquire(&words(w)->committed));
 	}
 	sync_now(w->log);
 }
 
 void log_sync_for_client(struct worker *w)
 {
-	if (w->log != NULL && load(&words(w)->stable) < load(&words(w)->end))
+	if (w->log != NULL && load_acquire(&words(w)->stable) < load_acquire(&words(w)->end))
 		log_hurry(w);
 }
 
@@ -832,7 +830,7 @@ bool log_exempts(const struct worker *w, const struct exec *x)
 static bool shows_kept(struct worker_log *log, struct link *l, uint64_t *applied,
 		       uint64_t *reply_tail)
 {
-	const uint64_t end = load(&words(log->w)->end);
+	const uint64_t end = load_acquire(&words(log->w)->end);
 	const uint64_t limit = counts(log) ? mirror_file_reply_limit(log) : UINT64_MAX;
 	wal_release(words(log->w), limit);
 	if (end <= limit) {
@@ -856,10 +854,10 @@ bool log_shows(struct worker *w, struct link *l, uint64_t *applied, uint64_t *re
 	hand_over(log); /* the next request may take long */
 	if (log->fsync != FSYNC_ALWAYS || !counts(log))
 		return shows_kept(log, l, applied, reply_tail);
-	struct held_replies now = { load(&words(w)->end), *applied, *reply_tail };
+	struct held_replies now = { load_acquire(&words(w)->end), *applied, *reply_tail };
 	link_hold(l, now);
 	unsigned n = 0;
-	uint64_t stable = FAULT_BREAKS("log.reply") ? now.end : load(&words(w)->stable);
+	uint64_t stable = FAULT_BREAKS("log.reply") ? now.end : load_acquire(&words(w)->stable);
 	while (n < l->held_count && l->held[n].end <= stable)
 		n++;
 	if (n < l->held_count && log_words_refusal(words(w)) != 0) {
@@ -880,11 +878,11 @@ bool log_has_news(struct worker *w)
 		return true;
 	}
 	if (w->log->fsync != FSYNC_ALWAYS)
-		return load(&words(w)->synced) != w->log->last_synced;
-	uint64_t before = load(&words(w)->stable);
+		return load_acquire(&words(w)->synced) != w->log->last_synced;
+	uint64_t before = load_acquire(&words(w)->stable);
 	uint32_t error = words(w)->others_error;
 	log_turn(w);
-	return load(&words(w)->stable) != before || words(w)->others_error != error;
+	return load_acquire(&words(w)->stable) != before || words(w)->others_error != error;
 }
 
 /* Until the writer has synced more, at the latest. */
@@ -896,7 +894,7 @@ static void nap(struct worker_log *log, uint64_t ns)
 	log->w->is_bell_unread = false;
 	atomic_store_explicit(&log->is_napping, true, memory_order_relaxed);
 	atomic_thread_fence(memory_order_seq_cst); /* with that of tell_main_thread() */
-	if (load(&words(log->w)->synced) == log->last_synced)
+	if (load_acquire(&words(log->w)->synced) == log->last_synced)
 		(void)ppoll(&bell, 1, &(struct timespec){ .tv_nsec = (long)ns }, NULL);
 	atomic_store_explicit(&log->is_napping, false, memory_order_relaxed);
 	doorbell_clear(bell.fd);
@@ -911,7 +909,7 @@ bool log_nap(struct worker *w)
 	struct worker_log *log = w->log;
 	if (!log || log->fsync != FSYNC_ALWAYS || !counts(log))
 		return false;
-	if (load(&words(w)->stable) < log->last_synced)
+	if (load_acquire(&words(w)->stable) < log->last_synced)
 		return false; /* replies wait for a word of other shards, which ring for sleepers */
 	uint64_t ends_ns = group_deadline(log);
 	if (ends_ns != 0) {
@@ -920,7 +918,7 @@ bool log_nap(struct worker *w)
 			nap(log, ends_ns - now_ns);
 		return true;
 	}
-	uint64_t committed = load(&words(w)->committed);
+	uint64_t committed = load_acquire(&words(w)->committed);
 	if (committed == log->last_synced || committed == log->napped_at)
 		return false;
 	log->napped_at = committed;
