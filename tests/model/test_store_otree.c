@@ -110,7 +110,7 @@ static void check_walks(void)
 		ck_assert(!otree_is_end(pos));
 		ck_assert_uint_eq(number_of(otree_item(type, pos)), i);
 		ck_assert(item_is_whole(otree_item(type, pos), NULL));
-		pos = otree_next(type, pos);
+		pos = otree_next(pos);
 		last = i;
 		rank++;
 	}
@@ -122,7 +122,7 @@ static void check_walks(void)
 		if (!is_in[i])
 			continue;
 		ck_assert_uint_eq(number_of(otree_item(type, pos)), i);
-		pos = otree_prev(type, pos);
+		pos = otree_prev(pos);
 	}
 	ck_assert(otree_is_end(pos));
 }
@@ -133,7 +133,7 @@ static void check_keys(void)
 	for (uint64_t i = 0; i < ITEMS; i++) {
 		const void *found = otree_find(tree, type, &i);
 		struct otree_pos lower = otree_lower(tree, type, &i);
-		struct otree_pos at = otree_at(tree, type, rank);
+		struct otree_pos at = otree_at(tree, rank);
 		ck_assert((found != NULL) == is_in[i]);
 		ck_assert_uint_eq(otree_rank(tree, type, &i), rank);
 		ck_assert(lower.leaf == at.leaf && lower.index == at.index);
@@ -163,7 +163,7 @@ static void verify(void)
 	const char *why = "";
 	nodes_seen = bytes_seen = rounded_seen = 0;
 	ck_assert_msg(otree_verify(tree, type, &check, &why), "seed %" PRIu64 ": %s", seed, why);
-	ck_assert_uint_eq(otree_blocks(tree, type), nodes_seen);
+	ck_assert_uint_eq(otree_blocks(tree), nodes_seen);
 	ck_assert_uint_le(otree_bytes(tree, type), rounded_seen * 110 / 100 + 1024);
 	ck_assert_uint_ge(otree_bytes(tree, type), rounded_seen * 90 / 100);
 	ck_assert_uint_eq(tree->count, count);
@@ -209,7 +209,7 @@ static void close_tree(void)
 		struct otree_pos last = otree_last(tree);
 		ck_assert(otree_is_end(last) || number_of(otree_item(type, last)) < smallest);
 	}
-	ck_assert_uint_eq(otree_blocks(tree, type), 0);
+	ck_assert_uint_eq(otree_blocks(tree), 0);
 	store_verify(&store, &blocks, &bytes);
 	ck_assert_uint_eq(blocks, 1);
 	store_close(&store);
@@ -259,8 +259,8 @@ static void move_range(void)
 	const uint64_t n = 1 + rng_below(&rng, 1 + rng_below(&rng, count - 1));
 	const uint64_t places[] = { 0, count - n, rng_below(&rng, count - n + 1) };
 	const uint64_t rank = places[rng_below(&rng, 3)], kept = count - n;
-	uint64_t ends[] = { number_of(otree_item(type, otree_at(tree, type, rank))),
-			    number_of(otree_item(type, otree_at(tree, type, rank + n - 1))) };
+	uint64_t ends[] = { number_of(otree_item(type, otree_at(tree, rank))),
+			    number_of(otree_item(type, otree_at(tree, rank + n - 1))) };
 	struct otree *moved = arena_alloc(&store.sh, sizeof(*moved));
 	const char *why = "";
 	otree_init(moved);
@@ -268,7 +268,7 @@ static void move_range(void)
 	ck_assert_msg(otree_verify(moved, type, NULL, &why), "seed %" PRIu64 ": %s", seed, why);
 	while (moved->count > 0)
 		(void)otree_shed(&store.sh, moved, type, note_moved, ends);
-	ck_assert_uint_eq(otree_blocks(moved, type), 0);
+	ck_assert_uint_eq(otree_blocks(moved), 0);
 	arena_free(&store.sh, moved);
 	ck_assert_uint_eq(count, kept);
 	ck_assert_msg(otree_verify(tree, type, NULL, &why), "seed %" PRIu64 ": %s", seed, why);

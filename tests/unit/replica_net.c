@@ -256,12 +256,12 @@ static void describe_groups(const struct stream *s, struct description *d)
 {
 	static const struct effect base;
 	for (struct otree_pos at = otree_first(&s->groups); !otree_is_end(at);
-	     at = otree_next(&stream_group_type, at)) {
+	     at = otree_next(at)) {
 		const struct stream_group *g =
 			*(struct stream_group **)otree_item(&stream_group_type, at);
 		stream_tell_group(&d->sink, &base, g);
 		for (struct otree_pos pos = otree_first(&g->pending); !otree_is_end(pos);
-		     pos = otree_next(&stream_item_type, pos))
+		     pos = otree_next(pos))
 			stream_tell_pending(&d->sink, &base, g, otree_item(&stream_item_type, pos));
 	}
 }

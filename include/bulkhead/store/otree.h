@@ -69,9 +69,9 @@ void *otree_find(const struct otree *t, const struct otree_type *type, const voi
 /* How many items are before the key. */
 uint64_t otree_rank(const struct otree *t, const struct otree_type *type, const void *key);
 /* The item of that rank, counted from 0; the end if there are not so many. */
-struct otree_pos otree_at(const struct otree *t, const struct otree_type *type, uint64_t rank);
-struct otree_pos otree_next(const struct otree_type *type, struct otree_pos pos);
-struct otree_pos otree_prev(const struct otree_type *type, struct otree_pos pos);
+struct otree_pos otree_at(const struct otree *t, uint64_t rank);
+struct otree_pos otree_next(struct otree_pos pos);
+struct otree_pos otree_prev(struct otree_pos pos);
 
 /* ---- changing ---- */
 
@@ -94,7 +94,7 @@ size_t otree_shed(struct shard *sh, struct otree *t, const struct otree_type *ty
 		  void (*visit)(void *item, void *arg), void *arg);
 
 /* Number of blocks it owns, for the effort of freeing it. */
-uint64_t otree_blocks(const struct otree *t, const struct otree_type *type);
+uint64_t otree_blocks(const struct otree *t);
 /* Bytes of those blocks, within a few percent. */
 uint64_t otree_bytes(const struct otree *t, const struct otree_type *type);
 

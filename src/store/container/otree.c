@@ -141,10 +141,9 @@ uint64_t otree_rank(const struct otree *t, const struct otree_type *type, const 
 	return rank + leaf_lower(type, node, key);
 }
 
-struct otree_pos otree_at(const struct otree *t, const struct otree_type *type, uint64_t rank)
+struct otree_pos otree_at(const struct otree *t, uint64_t rank)
 {
 	void *node = t->root;
-	(void)type;
 	if (rank >= t->count)
 		return (struct otree_pos){ 0 };
 	for (uint32_t level = 0; level < t->depth; level++) {
@@ -156,28 +155,25 @@ struct otree_pos otree_at(const struct otree *t, const struct otree_type *type, 
 	return (struct otree_pos){ node, (uint32_t)rank };
 }
 
-struct otree_pos otree_next(const struct otree_type *type, struct otree_pos pos)
+struct otree_pos otree_next(struct otree_pos pos)
 {
 	struct otree_leaf *leaf = pos.leaf;
-	(void)type;
 	if (pos.index + 1 < leaf->count)
 		return (struct otree_pos){ leaf, pos.index + 1 };
 	return (struct otree_pos){ leaf->next, 0 };
 }
 
-struct otree_pos otree_prev(const struct otree_type *type, struct otree_pos pos)
+struct otree_pos otree_prev(struct otree_pos pos)
 {
 	struct otree_leaf *leaf = pos.leaf;
-	(void)type;
 	if (pos.index > 0)
 		return (struct otree_pos){ leaf, pos.index - 1 };
 	leaf = leaf->prev;
 	return (struct otree_pos){ leaf, leaf != NULL ? leaf->count - 1 : 0 };
 }
 
-uint64_t otree_blocks(const struct otree *t, const struct otree_type *type)
+uint64_t otree_blocks(const struct otree *t)
 {
-	(void)type;
 	return t->nodes;
 }
 
@@ -632,7 +628,7 @@ static void repair(struct shard *sh, struct otree *t, const struct otree_type *t
 static void replace_key(struct shard *sh, const struct otree *t, const struct otree_type *type,
 			const struct path *path, uint32_t last)
 {
-	struct otree_pos next = otree_next(type, (struct otree_pos){ path->leaf, last });
+	struct otree_pos next = otree_next((struct otree_pos){ path->leaf, last });
 	uint32_t level = t->depth;
 	while (level > 0 && path->index[level - 1] == 0)
 		level--;
@@ -733,7 +729,7 @@ void otree_move_range(struct shard *sh, struct otree *t, const struct otree_type
 	struct path path;
 	struct otree_leaf *first = NULL, *last = NULL;
 	BH_ASSERT(n > 0 && n < t->count && rank <= t->count - n);
-	const struct otree_pos begin = otree_at(t, type, rank);
+	const struct otree_pos begin = otree_at(t, rank);
 	const uint64_t behind = ((struct otree_leaf *)begin.leaf)->count - begin.index;
 	const uint32_t head_count = begin.index == 0 ? 0 : (uint32_t)MIN(n, behind);
 	struct otree_leaf *head = copy_items(sh, type, begin, head_count);
@@ -747,7 +743,7 @@ void otree_move_range(struct shard *sh, struct otree *t, const struct otree_type
 		detach_leaf(sh, t, type, &path);
 	}
 	struct otree_leaf *tail =
-		copy_items(sh, type, otree_at(t, type, rank + head_count), (uint32_t)left);
+		copy_items(sh, type, otree_at(t, rank + head_count), (uint32_t)left);
 	if (first != NULL) {
 		join_leaves(sh, first->prev, last->next);
 		join_leaves(sh, head, first);

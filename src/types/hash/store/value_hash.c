@@ -131,7 +131,7 @@ static const struct value_ops value_ops_hash_pack_ex = {
 static uint64_t table_blocks(const void *value)
 {
 	const struct hash_table *t = value;
-	return t->fields.count + t->fields.chained + otree_blocks(&t->expiring, &hash_due_type);
+	return t->fields.count + t->fields.chained + otree_blocks(&t->expiring);
 }
 
 struct shedding {

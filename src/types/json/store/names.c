@@ -79,7 +79,7 @@ bool json_names_find(const void *node, struct json_bytes name, struct json_child
 	const uint64_t hash = word_of(name, NULL);
 	const char *arena = (const char *)n - (uintptr_t)n % BH_ARENA_STRIDE;
 	for (struct otree_pos pos = otree_lower(&n->names, &json_names_type, &hash);
-	     !otree_is_end(pos); pos = otree_next(&json_names_type, pos)) {
+	     !otree_is_end(pos); pos = otree_next(pos)) {
 		const uint64_t offset = *(const uint64_t *)otree_item(&json_names_type, pos) - hash;
 		if (offset > RUN_MASK)
 			break;

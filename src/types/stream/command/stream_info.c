@@ -131,7 +131,7 @@ void run_xinfo_consumers(struct exec *x)
 	}
 	resp_write_array_head(x->reply, consumer_count(g));
 	for (struct otree_pos pos = otree_first(&g->consumers); !otree_is_end(pos);
-	     pos = otree_next(&stream_consumer_type, pos)) {
+	     pos = otree_next(pos)) {
 		const struct stream_consumer *c = stream_consumer_at(pos);
 		if (stream_consumer_is_released(c))
 			continue;
@@ -150,8 +150,7 @@ static bool reply_pending(struct exec *x, const struct otree *pending, uint64_t 
 	size_t at = x->reply->len;
 	uint64_t n = 0;
 	for (struct otree_pos pos = otree_first(pending);
-	     !otree_is_end(pos) && (count == 0 || n < count);
-	     pos = otree_next(&stream_item_type, pos), n++) {
+	     !otree_is_end(pos) && (count == 0 || n < count); pos = otree_next(pos), n++) {
 		const struct stream_item *item = otree_item(&stream_item_type, pos);
 		const struct stream_pending *p = item->ptr;
 		const struct stream_consumer *c = p->consumer;
@@ -203,7 +202,7 @@ static bool reply_full_group(struct exec *x, const struct stream *s, const struc
 	name_field(x, "consumers");
 	resp_write_array_head(x->reply, consumer_count(g));
 	for (struct otree_pos pos = otree_first(&g->consumers); !otree_is_end(pos);
-	     pos = otree_next(&stream_consumer_type, pos)) {
+	     pos = otree_next(pos)) {
 		if (stream_consumer_at(pos) != nobody &&
 		    !reply_full_consumer(x, stream_consumer_at(pos), count))
 			return false;
@@ -219,7 +218,7 @@ static void reply_full(struct exec *x, const struct stream *s, uint64_t count)
 	name_field(x, "groups");
 	resp_write_array_head(x->reply, s->groups.count);
 	for (struct otree_pos pos = otree_first(&s->groups); !otree_is_end(pos);
-	     pos = otree_next(&stream_group_type, pos)) {
+	     pos = otree_next(pos)) {
 		if (!reply_full_group(x, s, stream_group_at(pos), count))
 			return;
 	}
@@ -290,7 +289,7 @@ void run_xinfo_stream(struct exec *x)
 	int_field(x, "length", s->length);
 	/* Of the tree that finds the nodes; Redis has another one. */
 	int_field(x, "radix-tree-keys", s->nodes.count);
-	int_field(x, "radix-tree-nodes", otree_blocks(&s->nodes, &stream_item_type) + 1);
+	int_field(x, "radix-tree-nodes", otree_blocks(&s->nodes) + 1);
 	id_field(x, "last-generated-id", s->last);
 	id_field(x, "max-deleted-entry-id", s->max_deleted);
 	int_field(x, "entries-added", s->added);

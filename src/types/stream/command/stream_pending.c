@@ -80,7 +80,7 @@ static void list_pending(struct exec *x, const struct listing *l, const struct o
 	size_t at = x->reply->len;
 	int64_t n = 0;
 	for (struct otree_pos pos = otree_lower(pending, &stream_item_type, &l->low);
-	     !otree_is_end(pos) && n < l->count; pos = otree_next(&stream_item_type, pos)) {
+	     !otree_is_end(pos) && n < l->count; pos = otree_next(pos)) {
 		const struct stream_item *item = otree_item(&stream_item_type, pos);
 		const struct stream_pending *p = item->ptr;
 		if (stream_id_compare(item->id, l->high) > 0)
@@ -99,7 +99,7 @@ static void reply_consumers(struct exec *x, const struct stream_group *g)
 {
 	size_t at = x->reply->len, n = 0;
 	for (struct otree_pos pos = otree_first(&g->consumers); !otree_is_end(pos);
-	     pos = otree_next(&stream_consumer_type, pos)) {
+	     pos = otree_next(pos)) {
 		const struct stream_consumer *c = stream_consumer_at(pos);
 		if (c->pending.count == 0 || stream_consumer_is_released(c))
 			continue;
@@ -389,7 +389,7 @@ static bool claim_range(struct exec *x, struct auto_claim *a)
 			left--;
 			continue;
 		}
-		pos = otree_next(&stream_item_type, pos);
+		pos = otree_next(pos);
 		if (!is_idle_for(x, p, c->min_idle_ms))
 			continue;
 		if (!take(x, c, &entry, p))

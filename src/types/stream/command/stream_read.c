@@ -266,7 +266,7 @@ static bool next_claimable(const struct stream *s, const struct stream_group *g,
 			   struct stream_delivery *at, struct stream_entry *ret)
 {
 	for (struct otree_pos pos = otree_lower(&g->deliveries, &stream_delivery_type, at);
-	     !otree_is_end(pos); pos = otree_next(&stream_delivery_type, pos)) {
+	     !otree_is_end(pos); pos = otree_next(pos)) {
 		*at = *(const struct stream_delivery *)otree_item(&stream_delivery_type, pos);
 		if (stream_find(s, at->id, ret))
 			return true;
@@ -355,7 +355,7 @@ static bool deliver_again(struct exec *x, const struct reading *r, struct delive
 		pos = otree_lower(&d->consumer->pending, &stream_item_type, &after);
 	for (;
 	     !otree_is_end(pos) && (r->limit == 0 || n < (uint64_t)r->limit) && !tx_is_full(x->sh);
-	     pos = otree_next(&stream_item_type, pos), n++) {
+	     pos = otree_next(pos), n++) {
 		const struct stream_item *item = otree_item(&stream_item_type, pos);
 		const struct stream_pending *p = item->ptr;
 		struct stream_entry e;

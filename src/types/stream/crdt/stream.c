@@ -357,8 +357,7 @@ static bool digest_plain_group(const struct object *o, const struct stream_group
 		if (d->work >= limit)
 			return false;
 		const struct stream_item *item =
-			otree_item(&stream_item_type,
-				   otree_at(&g->pending, &stream_item_type, d->cursor.at++));
+			otree_item(&stream_item_type, otree_at(&g->pending, d->cursor.at++));
 		const struct stream_pending *p = item->ptr;
 		const uint64_t id = digest_mix(digest_mix(group, item->id.ms), item->id.seq);
 		digest_add(d, o,

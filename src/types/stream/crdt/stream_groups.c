@@ -171,7 +171,7 @@ struct stream_group *stream_groups_at(const struct replicated_stream *s, uint64_
 {
 	if (s->data.stream == NULL || rank >= s->data.stream->groups.count)
 		return NULL;
-	return stream_group_at(otree_at(&s->data.stream->groups, &stream_group_type, rank));
+	return stream_group_at(otree_at(&s->data.stream->groups, rank));
 }
 
 static bool has_local_pending(const struct replicated_stream *s, const struct stream_group *g)

@@ -146,7 +146,7 @@ static struct wire list_names(const struct group_records *g, enum record_table t
 		table == RECORD_CONSUMER ? &stream_consumer_type : &stream_item_type;
 	struct buf *names = replica_buffer(g->s->o->r);
 	for (struct otree_pos pos = otree_first(tree_of(g, table)); !otree_is_end(pos);
-	     pos = otree_next(type, pos)) {
+	     pos = otree_next(pos)) {
 		const void *item = otree_item(type, pos);
 		if (table == RECORD_CONSUMER) {
 			const struct stream_consumer *c = *(struct stream_consumer *const *)item;
@@ -249,9 +249,8 @@ void stream_records_share(const struct group_records *g, uint64_t limit)
 	share_consumers(g);
 	if (left == 0)
 		return;
-	for (struct otree_pos pos =
-		     otree_at(list, &stream_item_type, count_records(g, RECORD_PENDING));
-	     left > 0; pos = otree_next(&stream_item_type, pos)) {
+	for (struct otree_pos pos = otree_at(list, count_records(g, RECORD_PENDING)); left > 0;
+	     pos = otree_next(pos)) {
 		if (otree_is_end(pos))
 			pos = otree_first(list);
 		const struct stream_item *item = otree_item(&stream_item_type, pos);

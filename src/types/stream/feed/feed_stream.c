@@ -199,7 +199,7 @@ static void restore_released(struct feed *f, struct effect e, const struct strea
 		return;
 	stream_tell_whose(&e, g, c);
 	for (struct otree_pos pos = otree_first(&c->pending); !otree_is_end(pos);
-	     pos = otree_next(&stream_item_type, pos)) {
+	     pos = otree_next(pos)) {
 		const struct stream_item *item = otree_item(&stream_item_type, pos);
 		e.id = item->id;
 		e.count = ((const struct stream_pending *)item->ptr)->count;

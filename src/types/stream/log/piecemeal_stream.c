@@ -52,7 +52,7 @@ static bool write_pending(struct checkpoint *c, const struct effect *base,
 	if (!stream_id_increment(&from))
 		return true;
 	struct otree_pos pos = otree_lower(&g->pending, &stream_item_type, &from);
-	for (; !otree_is_end(pos); pos = otree_next(&stream_item_type, pos)) {
+	for (; !otree_is_end(pos); pos = otree_next(pos)) {
 		if (checkpoint_has_enough(c))
 			return false;
 		const struct stream_item *item = otree_item(&stream_item_type, pos);
@@ -68,7 +68,7 @@ static const struct stream_group *next_group(const struct piecemeal *v, const st
 	const struct stream_name name = group_name(v);
 	struct otree_pos pos = otree_lower(&s->groups, &stream_group_type, &name);
 	if (place(v)->has_group && !otree_is_end(pos) && stream_group_find(s, name) != NULL)
-		pos = otree_next(&stream_group_type, pos);
+		pos = otree_next(pos);
 	return otree_is_end(pos) ? NULL : stream_group_at(pos);
 }
 

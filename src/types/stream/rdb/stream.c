@@ -66,7 +66,7 @@ static void put_consumer(struct buf *out, const struct stream_consumer *c, uint8
 		rdb_put_word(out, (uint64_t)c->active_ms);
 	rdb_put_len(out, c->pending.count);
 	for (struct otree_pos pos = otree_first(&c->pending); !otree_is_end(pos);
-	     pos = otree_next(&stream_item_type, pos)) {
+	     pos = otree_next(pos)) {
 		const struct stream_item *item = otree_item(&stream_item_type, pos);
 		put_raw_id(out, item->id);
 	}
@@ -79,7 +79,7 @@ static void put_group(struct buf *out, const struct stream_group *g, uint8_t kin
 	rdb_put_len(out, (uint64_t)g->entries_read);
 	rdb_put_len(out, g->pending.count);
 	for (struct otree_pos pos = otree_first(&g->pending); !otree_is_end(pos);
-	     pos = otree_next(&stream_item_type, pos)) {
+	     pos = otree_next(pos)) {
 		const struct stream_item *item = otree_item(&stream_item_type, pos);
 		const struct stream_pending *p = item->ptr;
 		put_raw_id(out, item->id);
@@ -92,7 +92,7 @@ static void put_group(struct buf *out, const struct stream_group *g, uint8_t kin
 		released != NULL && released->pending.count == 0 ? released : NULL;
 	rdb_put_len(out, g->consumers.count - (unused != NULL));
 	for (struct otree_pos pos = otree_first(&g->consumers); !otree_is_end(pos);
-	     pos = otree_next(&stream_consumer_type, pos)) {
+	     pos = otree_next(pos)) {
 		const struct stream_consumer *c = stream_consumer_at(pos);
 		if (c != unused)
 			put_consumer(out, c, kind);
@@ -132,7 +132,7 @@ static void put_stream(struct buf *out, const struct stream *s, uint8_t kind)
 	rdb_put_byte(out, kind);
 	rdb_put_len(out, s->nodes.count);
 	for (struct otree_pos pos = otree_first(&s->nodes); !otree_is_end(pos);
-	     pos = otree_next(&stream_item_type, pos)) {
+	     pos = otree_next(pos)) {
 		const struct stream_item *item = otree_item(&stream_item_type, pos);
 		put_node(out, item->id, item->ptr);
 	}

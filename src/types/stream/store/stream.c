@@ -133,7 +133,7 @@ struct otree_pos stream_node_before(const struct stream *s, struct stream_id id)
 	const struct stream_item *item = otree_item(&stream_item_type, pos);
 	if (stream_id_compare(item->id, id) == 0)
 		return pos;
-	return otree_prev(&stream_item_type, pos);
+	return otree_prev(pos);
 }
 
 void stream_walk_init(struct stream_walk *w, const struct stream *s, struct stream_id low,
@@ -168,8 +168,7 @@ bool stream_walk_next(struct stream_walk *w, struct stream_entry *ret)
 	bool is_deleted;
 	while (!otree_is_end(w->node)) {
 		if (!next_in_node(w, ret, &is_deleted)) {
-			w->node = w->is_backward ? otree_prev(&stream_item_type, w->node)
-						 : otree_next(&stream_item_type, w->node);
+			w->node = w->is_backward ? otree_prev(w->node) : otree_next(w->node);
 			w->at = NULL;
 			continue;
 		}
@@ -253,7 +252,7 @@ uint64_t stream_trim_count(const struct stream *s, const struct stream_trim *t)
 	if (!t->by_id && !t->is_whole_only)
 		return s->length > t->length ? s->length - t->length : 0;
 	for (struct otree_pos pos = otree_first(&s->nodes); !otree_is_end(pos);
-	     pos = otree_next(&stream_item_type, pos)) {
+	     pos = otree_next(pos)) {
 		const struct stream_item *item = otree_item(&stream_item_type, pos);
 		const struct stream_node *node = item->ptr;
 		uint64_t left = s->length - goes;
@@ -281,7 +280,7 @@ uint64_t stream_trim_select(const struct stream *s, const struct stream_trim *t,
 	struct stream_entry e;
 	stream_walk_init(&w, s, STREAM_ID_MIN, STREAM_ID_MAX, false);
 	for (struct otree_pos pos = otree_first(&s->nodes); is_whole && !otree_is_end(pos);
-	     pos = otree_next(&stream_item_type, pos)) {
+	     pos = otree_next(pos)) {
 		const struct stream_item *item = otree_item(&stream_item_type, pos);
 		const uint32_t live = ((const struct stream_node *)item->ptr)->live;
 		if (t->limit > 0 && goes + live > t->limit)

@@ -207,7 +207,7 @@ uint64_t stream_trim_select(const struct stream *s, const struct stream_trim *t,
 	for (struct otree_pos g##_pos = otree_first(&(s)->groups); \
 	     !otree_is_end(g##_pos) && \
 	     ((g) = *(struct stream_group **)otree_item(&stream_group_type, g##_pos)) != NULL; \
-	     g##_pos = otree_next(&stream_group_type, g##_pos))
+	     g##_pos = otree_next(g##_pos))
 
 static inline struct stream_name stream_group_name(const struct stream_group *g)
 {

@@ -88,7 +88,7 @@ struct stream_idmp_record stream_idmp_at(const struct stream *s, enum stream_idm
 					 uint64_t rank)
 {
 	const struct otree_type *type = &types[order];
-	return record_in(otree_item(type, otree_at(&s->idmp->records[order], type, rank)));
+	return record_in(otree_item(type, otree_at(&s->idmp->records[order], rank)));
 }
 
 /* How many records lie before the producer's first one with an entry from `id` on. */
@@ -201,7 +201,7 @@ void stream_idmp_copy(struct shard *sh, struct stream *to, const struct stream *
 static uint64_t blocks(const void *value)
 {
 	const struct otree *t = &((const struct stream_idmp *)value)->records[IDMP_BY_NAME];
-	return t->count + IDMP_ORDERS * otree_blocks(t, &types[IDMP_BY_NAME]);
+	return t->count + IDMP_ORDERS * otree_blocks(t);
 }
 
 /* Takes all records to be as large as the first. */

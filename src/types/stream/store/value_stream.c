@@ -20,13 +20,11 @@ enum { BLOCKS_COUNTED_MAX = 4096 };
 static uint64_t blocks(const void *value)
 {
 	const struct stream *s = value;
-	uint64_t n = otree_blocks(&s->nodes, &stream_item_type) + s->nodes.count +
-		     otree_blocks(&s->groups, &stream_group_type);
+	uint64_t n = otree_blocks(&s->nodes) + s->nodes.count + otree_blocks(&s->groups);
 	if (s->idmp != NULL)
 		n += 1 + value_ops_stream_idmp.blocks(s->idmp);
 	for (struct otree_pos pos = otree_first(&s->groups);
-	     !otree_is_end(pos) && n < BLOCKS_COUNTED_MAX;
-	     pos = otree_next(&stream_group_type, pos))
+	     !otree_is_end(pos) && n < BLOCKS_COUNTED_MAX; pos = otree_next(pos))
 		n += 1 + value_ops_stream_group.blocks(stream_group_at(pos));
 	return n;
 }
@@ -72,7 +70,7 @@ static uint64_t bytes(const struct shard *sh, const void *value, uint64_t sample
 	uint64_t seen = 0, sum = 0;
 	for (struct otree_pos pos = otree_first(&s->nodes);
 	     !otree_is_end(pos) && (samples == 0 || seen < samples);
-	     pos = otree_next(&stream_item_type, pos), seen++) {
+	     pos = otree_next(pos), seen++) {
 		const struct stream_item *item = otree_item(&stream_item_type, pos);
 		sum += arena_usable(sh, item->ptr);
 	}
@@ -81,7 +79,7 @@ static uint64_t bytes(const struct shard *sh, const void *value, uint64_t sample
 	sum += arena_usable(sh, s) + otree_bytes(&s->nodes, &stream_item_type) +
 	       otree_bytes(&s->groups, &stream_group_type);
 	for (struct otree_pos pos = otree_first(&s->groups); !otree_is_end(pos);
-	     pos = otree_next(&stream_group_type, pos))
+	     pos = otree_next(pos))
 		sum += stream_group_bytes(sh, stream_group_at(pos));
 	return sum + (s->idmp != NULL ? value_ops_stream_idmp.bytes(sh, s->idmp, samples) : 0);
 }
@@ -93,7 +91,7 @@ static void copy_nodes(struct shard *sh, struct stream *to, const struct stream 
 	uint64_t n = 0;
 	struct stream_item *items = mem_alloc((from->nodes.count + 1) * sizeof(*items));
 	for (struct otree_pos pos = otree_first(&from->nodes); !otree_is_end(pos);
-	     pos = otree_next(&stream_item_type, pos)) {
+	     pos = otree_next(pos)) {
 		const struct stream_item *item = otree_item(&stream_item_type, pos);
 		const struct stream_node *node = item->ptr;
 		size_t size = sizeof(*node) + node->bytes;
@@ -109,7 +107,7 @@ static void copy_groups(struct shard *sh, struct stream *to, const struct stream
 	uint64_t n = 0;
 	struct stream_group **groups = mem_alloc((from->groups.count + 1) * sizeof(*groups));
 	for (struct otree_pos pos = otree_first(&from->groups); !otree_is_end(pos);
-	     pos = otree_next(&stream_group_type, pos))
+	     pos = otree_next(pos))
 		groups[n++] = stream_group_copy(sh, stream_group_at(pos));
 	otree_build(sh, &to->groups, &stream_group_type, groups, n);
 	mem_free(groups);
@@ -172,7 +170,7 @@ static void digest(const void *value, uint8_t sum[VALUE_DIGEST_BYTES])
 	if (s->idmp != NULL)
 		digest_idmp(s, sum);
 	for (struct otree_pos pos = otree_first(&s->groups); !otree_is_end(pos);
-	     pos = otree_next(&stream_group_type, pos))
+	     pos = otree_next(pos))
 		stream_group_digest(stream_group_at(pos), sum);
 }
 
@@ -355,7 +353,7 @@ static void move_consumer(struct defrag *d, void *item, void *arg)
 	if ((*ref)->pending.count > CONSUMER_PENDING_MAX || defrag_move(d, ref) == NULL)
 		return;
 	for (struct otree_pos pos = otree_first(&(*ref)->pending); !otree_is_end(pos);
-	     pos = otree_next(&stream_item_type, pos)) {
+	     pos = otree_next(pos)) {
 		const struct stream_item *it = otree_item(&stream_item_type, pos);
 		defrag_set(d, &((struct stream_pending *)it->ptr)->consumer, *ref);
 	}
@@ -374,7 +372,7 @@ static void step_group(struct defrag *d, struct stream_group *g, struct defrag_c
 		if (defrag_otree(d, &g->consumers, &stream_consumer_type, at, move_consumer, NULL))
 			c->phase = PHASE_CONSUMER_PENDING;
 	} else if (c->consumer < g->consumers.count) {
-		struct otree_pos pos = otree_at(&g->consumers, &stream_consumer_type, c->consumer);
+		struct otree_pos pos = otree_at(&g->consumers, c->consumer);
 		struct stream_consumer **consumer = otree_item(&stream_consumer_type, pos);
 		if (defrag_otree(d, &(*consumer)->pending, &stream_item_type, at, NULL, NULL))
 			c->consumer++;
@@ -396,8 +394,7 @@ static bool stream_defrag(struct defrag *d, void *value)
 		if (defrag_otree(d, &s->groups, &stream_group_type, at, move_item, NULL))
 			c->phase = PHASE_GROUP_PENDING;
 	} else if (c->group < s->groups.count) {
-		step_group(d, stream_group_at(otree_at(&s->groups, &stream_group_type, c->group)),
-			   c);
+		step_group(d, stream_group_at(otree_at(&s->groups, c->group)), c);
 	} else {
 		return true;
 	}

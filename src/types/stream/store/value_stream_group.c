@@ -18,11 +18,10 @@ enum { PENDING_BYTES_MAX = 32 }; /* of a block for one */
 
 #define FOR_EACH_CONSUMER(pos, g) \
 	for (struct otree_pos pos = otree_first(&(g)->consumers); !otree_is_end(pos); \
-	     pos = otree_next(&stream_consumer_type, pos))
+	     pos = otree_next(pos))
 
 #define FOR_EACH_PENDING(pos, t) \
-	for (struct otree_pos pos = otree_first(t); !otree_is_end(pos); \
-	     pos = otree_next(&stream_item_type, pos))
+	for (struct otree_pos pos = otree_first(t); !otree_is_end(pos); pos = otree_next(pos))
 
 static struct stream_item *item_at(struct otree_pos pos)
 {
@@ -35,9 +34,8 @@ static uint64_t blocks(const void *value)
 {
 	const struct stream_group *g = value;
 	/* The consumers' trees have together about as many nodes as the group's. */
-	return g->pending.count + 2 * otree_blocks(&g->pending, &stream_item_type) +
-	       otree_blocks(&g->deliveries, &stream_delivery_type) + 2 * g->consumers.count +
-	       otree_blocks(&g->consumers, &stream_consumer_type);
+	return g->pending.count + 2 * otree_blocks(&g->pending) + otree_blocks(&g->deliveries) +
+	       2 * g->consumers.count + otree_blocks(&g->consumers);
 }
 
 void stream_item_free(void *item, void *sh)

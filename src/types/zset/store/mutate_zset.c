@@ -491,7 +491,7 @@ static void update_dict(struct shard *sh, struct zset *z, const struct otree *re
 		dict_reserve(sh, &z->members, z->order.count);
 	}
 	for (struct otree_pos pos = otree_first(is_rebuilt ? &z->order : removed);
-	     !otree_is_end(pos); pos = otree_next(&zset_order_type, pos)) {
+	     !otree_is_end(pos); pos = otree_next(pos)) {
 		struct zset_member *m =
 			((const struct zset_item *)otree_item(&zset_order_type, pos))->member;
 		const uint64_t hash = hash_bytes(m->bytes, m->len);
@@ -548,7 +548,7 @@ struct entry *mut_zset_remove_range(struct shard *sh, unsigned db, const struct 
 	struct zset *z = entry_value(e);
 	mut_renew(sh, e);
 	for (; n > 0; n--) {
-		struct otree_pos pos = otree_at(&z->order, &zset_order_type, rank);
+		struct otree_pos pos = otree_at(&z->order, rank);
 		struct zset_member *m =
 			((const struct zset_item *)otree_item(&zset_order_type, pos))->member;
 		const struct zset_element element = zset_member_element(m);

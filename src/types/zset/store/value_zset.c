@@ -88,7 +88,7 @@ static uint64_t tree_blocks(const void *value)
 {
 	const struct zset *z = value;
 	return z->members.count + z->members.count / MEMBERS_PER_BUCKET + z->members.chained +
-	       otree_blocks(&z->order, &zset_order_type);
+	       otree_blocks(&z->order);
 }
 
 static void free_member(void *item, void *arg)
@@ -116,7 +116,7 @@ static uint64_t tree_bytes(const struct shard *sh, const void *value, uint64_t s
 	struct otree_pos pos = otree_first(&z->order);
 	for (; !otree_is_end(pos) && (samples == 0 || n < samples); n++) {
 		members += arena_usable(sh, member_at(pos));
-		pos = otree_next(&zset_order_type, pos);
+		pos = otree_next(pos);
 	}
 	if (n > 0)
 		members = (uint64_t)((double)members / (double)n * (double)z->order.count);
@@ -131,7 +131,7 @@ static void *copy_table(struct shard *sh, const void *table, bool has_dots)
 	uint64_t n = 0;
 	struct zset_element *elements = mem_alloc(z->order.count * sizeof(*elements));
 	for (struct otree_pos pos = otree_first(&z->order); !otree_is_end(pos);
-	     pos = otree_next(&zset_order_type, pos))
+	     pos = otree_next(pos))
 		elements[n++] = zset_member_element(member_at(pos));
 	struct zset *copy = zset_tree_build(sh, elements, n, z, has_dots);
 	mem_free(elements);
@@ -148,7 +148,7 @@ static void tree_digest(const void *value, uint8_t sum[VALUE_DIGEST_BYTES])
 {
 	const struct zset *z = value;
 	for (struct otree_pos pos = otree_first(&z->order); !otree_is_end(pos);
-	     pos = otree_next(&zset_order_type, pos)) {
+	     pos = otree_next(pos)) {
 		const struct zset_element element = zset_member_element(member_at(pos));
 		digest_element(&element, sum);
 	}
@@ -158,7 +158,7 @@ static void tree_emit(struct shard *sh, const struct effect *base, const void *v
 {
 	const struct zset *z = value;
 	for (struct otree_pos pos = otree_first(&z->order); !otree_is_end(pos);
-	     pos = otree_next(&zset_order_type, pos)) {
+	     pos = otree_next(pos)) {
 		const struct zset_element element = zset_member_element(member_at(pos));
 		emit_element(sh, base, &element);
 	}
@@ -197,7 +197,7 @@ static bool is_member(void *item, void *arg)
 static bool all_are_in_dict(const struct zset *z)
 {
 	for (struct otree_pos pos = otree_first(&z->order); !otree_is_end(pos);
-	     pos = otree_next(&zset_order_type, pos)) {
+	     pos = otree_next(pos)) {
 		const struct zset_member *m = member_at(pos);
 		if (zset_find_member(z, m->bytes, m->len) != m)
 			return false;

@@ -283,8 +283,7 @@ void zset_iter_init(struct zset_iter *it, const struct entry *e, uint64_t rank, 
 	const struct pack *pk = pack_of(e);
 	*it = (struct zset_iter){ .pack = pk, .is_reverse = is_reverse };
 	if (pk == NULL)
-		it->pos = otree_at(&((const struct zset *)entry_value(e))->order, &zset_order_type,
-				   rank);
+		it->pos = otree_at(&((const struct zset *)entry_value(e))->order, rank);
 	else if (rank < pk->count / 2)
 		it->at = pack_at(pk, (int64_t)rank * 2);
 }
@@ -312,8 +311,7 @@ bool zset_iter_next(struct zset_iter *it, struct zset_element *ret)
 		return false;
 	const struct zset_item *item = otree_item(&zset_order_type, it->pos);
 	*ret = zset_member_element(item->member);
-	it->pos = it->is_reverse ? otree_prev(&zset_order_type, it->pos)
-				 : otree_next(&zset_order_type, it->pos);
+	it->pos = it->is_reverse ? otree_prev(it->pos) : otree_next(it->pos);
 	return true;
 }
 
