@@ -86,3 +86,16 @@ void buf_clear(struct buf *b)
 {
 	b->len = 0;
 }
+
+void buf_reset(struct buf *b, size_t keep_bytes)
+{
+	buf_clear(b);
+	buf_trim(b, keep_bytes);
+}
+
+void buf_drain(struct buf *b, size_t n, size_t keep_bytes)
+{
+	buf_consume(b, n);
+	if (b->len == 0)
+		buf_trim(b, keep_bytes);
+}

@@ -7,8 +7,7 @@ enum { READ_BYTES = 128 << 10, KEPT_BYTES = 512 << 10 };
 
 static void reset(struct buf *b, size_t *at)
 {
-	if (b->cap > KEPT_BYTES)
-		buf_free(b);
+	buf_trim(b, KEPT_BYTES);
 	b->len = *at = 0;
 }
 

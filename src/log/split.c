@@ -320,9 +320,7 @@ void split_take(struct split *s, unsigned target, struct buf *out)
 	head.crc = t->crc = crc32c(t->crc, t->records.data, head.bytes);
 	buf_append(out, &head, sizeof(head));
 	buf_append(out, t->records.data, head.bytes);
-	buf_clear(&t->records);
-	if (t->records.cap > 4 * CHECKPOINT_BLOCK_BYTES)
-		buf_free(&t->records);
+	buf_reset(&t->records, 4 * CHECKPOINT_BLOCK_BYTES);
 }
 
 uint64_t split_keys(const struct split *s)

@@ -388,9 +388,7 @@ static unsigned read_calls(struct client *c, const struct keyed_call *calls, uns
 		client_reply_buf(c, a.out);
 		count_reads(c, r, calls, done);
 	}
-	buf_clear(a.out);
-	if (a.out->cap > 2 * ANSWER_SHORT_BYTES)
-		buf_free(a.out);
+	buf_reset(a.out, 2 * ANSWER_SHORT_BYTES);
 	return done;
 }
 

@@ -319,9 +319,7 @@ static void settle(lua_State *L, const struct exec *y, enum tx_shortage shortage
 
 void call_free_reply(void)
 {
-	buf_clear(&call.reply);
-	if (call.reply.cap > REPLY_KEEP_BYTES)
-		buf_free(&call.reply);
+	buf_reset(&call.reply, REPLY_KEEP_BYTES);
 }
 
 /* Redis never refuses a script for memory after its first write, so scripts do not expect it. Such

@@ -123,8 +123,7 @@ static int flush(struct tls_session *session)
 	buf_consume(unsent, (size_t)n);
 	if (unsent->len > 0)
 		return EAGAIN;
-	if (unsent->cap > UNSENT_KEPT)
-		buf_free(unsent);
+	buf_trim(unsent, UNSENT_KEPT);
 	return 0;
 }
 

@@ -198,14 +198,6 @@ static bool is_congested(const struct replication *r)
 	return r->out.len > UNSENT_MAX;
 }
 
-static void drop_front(struct buf *b, size_t n)
-{
-	if (n > 0)
-		buf_consume(b, n);
-	if (b->len == 0 && b->cap > KEEP_BYTES)
-		buf_free(b);
-}
-
 void replication_send(struct worker *w)
 {
 	struct replication *r = &w->replication;
@@ -218,7 +210,7 @@ void replication_send(struct worker *w)
 	}
 	r->sent += n > 0 ? (size_t)n : 0;
 	if (r->sent == r->out.len) {
-		drop_front(&r->out, r->sent);
+		buf_drain(&r->out, r->sent, KEEP_BYTES);
 		r->sent = 0;
 	}
 	int events = (is_congested(r) ? 0 : EV_READ) | (r->out.len > 0 ? EV_WRITE : 0);
@@ -284,7 +276,7 @@ static bool serve_requests(struct worker *w)
 		if (!replica_serve(r->replica, message, pressure(w, len), &r->out))
 			return false;
 	}
-	drop_front(&r->in, at);
+	buf_drain(&r->in, at, KEEP_BYTES);
 	if (was_merging && !gate_has(w->page, GATE_MERGING) && w->log != NULL)
 		log_hurry(w); /* the next partition waits for the spool until this one is durable */
 	causal_announce(w);

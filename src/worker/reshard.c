@@ -98,9 +98,7 @@ static bool flush(void)
 		stream.sent += (size_t)n;
 	}
 	stream.sent = 0;
-	buf_clear(&stream.out);
-	if (stream.out.cap > KEEP_BYTES)
-		buf_free(&stream.out);
+	buf_reset(&stream.out, KEEP_BYTES);
 	return true;
 }
 

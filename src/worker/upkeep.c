@@ -83,10 +83,8 @@ static void look_at_lost_memory(struct worker *w)
 static void return_memory(struct worker *w)
 {
 	struct buf *kept[] = { &w->reply, &w->copies, &w->shard.journal.frame };
-	for (size_t i = 0; i < sizeof(kept) / sizeof(*kept); i++) {
-		if (kept[i]->cap > SCRATCH_KEEP_BYTES)
-			buf_free(kept[i]);
-	}
+	for (size_t i = 0; i < sizeof(kept) / sizeof(*kept); i++)
+		buf_trim(kept[i], SCRATCH_KEEP_BYTES);
 	if (w->body.capacity > SCRATCH_KEEP_BYTES)
 		request_body_fini(&w->body);
 	scratch_trim();

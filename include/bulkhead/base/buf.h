@@ -65,4 +65,17 @@ void buf_consume(struct buf *b, size_t n);
 /* Empties the buffer but keeps its memory. */
 void buf_clear(struct buf *b);
 
+/* For a buffer whose bytes are no longer needed: frees it if it has grown beyond `keep_bytes`. */
+static inline void buf_trim(struct buf *b, size_t keep_bytes)
+{
+	if (b->cap > keep_bytes)
+		buf_free(b);
+}
+
+/* Empties the buffer, and keeps its memory only up to `keep_bytes`. */
+void buf_reset(struct buf *b, size_t keep_bytes);
+
+/* buf_consume(), then buf_trim() if nothing is left. */
+void buf_drain(struct buf *b, size_t n, size_t keep_bytes);
+
 #endif

@@ -33,8 +33,7 @@ void replica_release(struct replica *r, unsigned mark)
 {
 	while (r->buffers_used > mark) {
 		struct buf *b = r->buffers[--r->buffers_used];
-		if (b->cap > SCRATCH_KEEP_BYTES)
-			buf_free(b);
+		buf_trim(b, SCRATCH_KEEP_BYTES);
 	}
 }
 

@@ -93,11 +93,8 @@ enum reply_kind replies_next(struct replies *r, const struct call *oldest, const
 	if (result == RESP_READ_BAD)
 		return REPLY_BAD;
 	if (result == RESP_READ_MORE) {
-		if (r->used > 0)
-			buf_consume(&r->in, r->used);
+		buf_drain(&r->in, r->used, IDLE_BUFFER_MAX);
 		r->used = 0;
-		if (r->in.len == 0 && r->in.cap > IDLE_BUFFER_MAX)
-			buf_free(&r->in);
 		return REPLY_INCOMPLETE;
 	}
 	*ret_reply = r->in.data + r->used;

@@ -184,8 +184,7 @@ void wire_flush(struct wire *w)
 		return;
 	}
 	ev_io_stop(EV_DEFAULT, &w->writer);
-	if (w->out.cap > IDLE_BUFFER_MAX)
-		buf_free(&w->out);
+	buf_trim(&w->out, IDLE_BUFFER_MAX);
 }
 
 void wire_set_reading(struct wire *w, bool is_reading)

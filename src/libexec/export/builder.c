@@ -126,13 +126,6 @@ static void receive_order(void)
 
 /* ---- the streams ---- */
 
-static void clear(struct buf *buffer)
-{
-	buf_clear(buffer);
-	if (buffer->cap > KEEP_BYTES)
-		buf_free(buffer);
-}
-
 /* Writes and loads the target's new records. */
 static void store(unsigned shard)
 {
@@ -152,7 +145,7 @@ static void store(unsigned shard)
 		fatal(EX_DATAERR, "cannot load the new shard %u: %s", shard, t->reader.why);
 	sh->page->checkpoint.bytes += b.block.len;
 	(void)lazyfree_step(sh, FREE_US);
-	clear(&b.block);
+	buf_reset(&b.block, KEEP_BYTES);
 }
 
 static void require_valid(bool is_valid, unsigned source)
@@ -229,7 +222,7 @@ static void read_stream(unsigned source)
 	for (size_t used = 1; used > 0 && at < s->in.len; at += used)
 		used = take[s->stage](source, s->in.data + at, s->in.len - at);
 	if (at == s->in.len)
-		clear(&s->in);
+		buf_reset(&s->in, KEEP_BYTES);
 	else if (at > 0)
 		buf_consume(&s->in, at);
 }

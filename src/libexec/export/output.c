@@ -22,8 +22,7 @@ static void write_out(struct output *o)
 		fatal(EX_IOERR, "the RDB file cannot be written: %s", strerror(-err));
 	o->bytes += o->save.out.len;
 	rdb_save_clear(&o->save);
-	if (o->save.out.cap > KEEP_BYTES)
-		buf_free(&o->save.out);
+	buf_trim(&o->save.out, KEEP_BYTES);
 }
 
 void output_begin(struct output *o, int fd, unsigned version)

@@ -36,8 +36,7 @@ struct buf *rounds_open_message(const struct round *r, struct worker_channel *ch
 void rounds_send_message(struct worker_channel *channel)
 {
 	channel_put(channel, WORKER_ROUND, slice_of_buf(&channel->chunk));
-	if (channel->chunk.cap > OUTPUT_BYTES_MAX)
-		buf_free(&channel->chunk);
+	buf_trim(&channel->chunk, OUTPUT_BYTES_MAX);
 }
 
 bool rounds_note_answer(struct round *r, unsigned shard, uint64_t number)

@@ -9,10 +9,8 @@ void fifo_consume(struct fifo *q, uint64_t bytes)
 	q->head += bytes;
 	if (q->head == 0 || q->head < fifo_len(q))
 		return;
-	buf_consume(&q->buf, q->head);
+	buf_drain(&q->buf, q->head, FIFO_KEEP_BYTES);
 	q->head = 0;
-	if (q->buf.len == 0 && q->buf.cap > FIFO_KEEP_BYTES)
-		buf_free(&q->buf);
 }
 
 void fifo_free(struct fifo *q)

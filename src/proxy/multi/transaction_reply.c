@@ -54,8 +54,7 @@ static void run_here(struct client *c, const struct transaction_item *it, transa
 	c->capture = NULL;
 	if (!(c->flags & CLIENT_CLOSING))
 		add_reply(&c->answering->answer->reply, &out);
-	if (out.cap > PROXY_READ_BYTES)
-		buf_free(&out);
+	buf_trim(&out, PROXY_READ_BYTES);
 }
 
 /* Returns the next element of the shards' reply, or nothing. */

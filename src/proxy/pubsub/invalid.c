@@ -55,8 +55,7 @@ static void give(struct client *to, const struct invalid *v, bool is_redirected,
 	push_give(to, &text, shard, place);
 	proxy_worked(text.len);
 	budget_charge(POOL_PROXY_OUTPUT, text.len);
-	if (text.cap > KEEP_BYTES)
-		buf_free(&text);
+	buf_trim(&text, KEEP_BYTES);
 }
 
 void invalid_redirected(struct client *to, const struct invalid *v)
@@ -218,8 +217,7 @@ static void take_invalid(unsigned shard, const struct message_cause *cause, cons
 		if (is_told)
 			tell(c, &v, shard, is_own ? PUSH_BEHIND_CAUSE : PUSH_IN_ORDER);
 	}
-	if (packed.cap > KEEP_BYTES)
-		buf_free(&packed);
+	buf_trim(&packed, KEEP_BYTES);
 }
 
 /* ---- keys with prefixes ---- */
@@ -332,9 +330,7 @@ void invalid_step(void)
 		tell_all(&a->changing, all, n, a);
 	}
 	buf_clear(&changes);
-	buf_clear(&names);
-	if (names.cap > KEEP_BYTES)
-		buf_free(&names);
+	buf_reset(&names, KEEP_BYTES);
 }
 
 void invalid_all_of(const struct audience *a)

@@ -115,20 +115,13 @@ static uint64_t deliver_to_each(const struct list *subscriptions, const struct m
 	return count;
 }
 
-static void reset(struct buf *b)
-{
-	buf_clear(b);
-	if (b->cap > KEEP_BYTES)
-		buf_free(b);
-}
-
 static uint64_t deliver(const struct audience *a, const struct message *m, struct forms *f)
 {
 	uint64_t count = deliver_to_each(&a->staying, m, f);
 	count += deliver_to_each(&a->changing, m, f);
 	for (unsigned i = 0; i < 2; i++) {
-		reset(&f->head[i]);
-		reset(&f->whole[i]);
+		buf_reset(&f->head[i], KEEP_BYTES);
+		buf_reset(&f->whole[i], KEEP_BYTES);
 	}
 	return count;
 }
@@ -249,8 +242,7 @@ static bool take_blob(struct shard_link *l, uint16_t flags, const uint8_t *paylo
 	    !loan_copy(l, &blob, &bytes))
 		return false;
 	take(l->index, flags, bytes.data, bytes.len);
-	if (bytes.cap > KEEP_BYTES)
-		buf_free(&bytes);
+	buf_trim(&bytes, KEEP_BYTES);
 	return true;
 }
 

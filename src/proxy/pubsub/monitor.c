@@ -213,8 +213,7 @@ static void feed(uint64_t now_us, unsigned db, const char *peer, uint32_t argc,
 		if (watched_by >> slot & 1)
 			add_to_feed(slot, line.len > 0 ? &line : NULL);
 	}
-	if (line.cap > MONITOR_BACKLOG_BYTES)
-		buf_free(&line);
+	buf_trim(&line, MONITOR_BACKLOG_BYTES);
 }
 
 void monitor_feed(const struct client *c, const struct command *cmd, uint32_t argc,

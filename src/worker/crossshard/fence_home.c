@@ -312,9 +312,7 @@ static enum exec_shipping send_late(struct lead *ld, unsigned shard)
 	ld->late &= ~(1ull << shard);
 	ld->behind &= ~(1ull << shard);
 	memcpy(fence_outbox(w->page), b->data, bytes);
-	buf_clear(b);
-	if (b->cap > 2 * PUT_OFF_BYTES_MAX)
-		buf_free(b);
+	buf_reset(b, 2 * PUT_OFF_BYTES_MAX);
 	enum exec_shipping r = have_run(ld, shard, FENCE_RUN_ALL, bytes);
 	if (ld->late == 0)
 		forget_pending();

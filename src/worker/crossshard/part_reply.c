@@ -118,7 +118,5 @@ void part_reply_clear(struct worker *w)
 {
 	calls_forget(w);
 	member_ns = 0;
-	buf_clear(&replies);
-	if (replies.cap > KEEP_BYTES)
-		buf_free(&replies);
+	buf_reset(&replies, KEEP_BYTES);
 }

@@ -35,13 +35,6 @@ static void disconnect(void)
 	changes_source_disconnect();
 }
 
-static void drop_front(struct buf *b, size_t bytes)
-{
-	buf_consume(b, bytes);
-	if (b->len == 0 && b->cap > KEEP_BYTES)
-		buf_free(b);
-}
-
 /* No request is read while an answer is unsent. After an error, the next read finds the end. */
 static void send_answers(struct worker *w)
 {
@@ -51,7 +44,7 @@ static void send_answers(struct worker *w)
 	const ssize_t n = write(channel.io.fd, out->data + channel.sent, out->len - channel.sent);
 	channel.sent += n > 0 ? (size_t)n : 0;
 	if (channel.sent == out->len || (n < 0 && (errno == EPIPE || errno == ECONNRESET))) {
-		drop_front(out, out->len);
+		buf_drain(out, out->len, KEEP_BYTES);
 		channel.sent = channel.unread_cuts = 0;
 	}
 	const int events = out->len > 0 ? EV_WRITE : EV_READ;
@@ -90,7 +83,7 @@ static void on_channel(struct ev_loop *loop, struct ev_io *io, int events)
 		}
 		if (used <= 0)
 			return;
-		drop_front(&channel.in, (size_t)used);
+		buf_drain(&channel.in, (size_t)used, KEEP_BYTES);
 		crashpage_beat(w->crash);
 		send_answers(w);
 	}

@@ -137,10 +137,8 @@ void serve_forget(struct worker *w)
 	/* First, because the handler of a fatal signal reads its arguments. */
 	w->running = NULL;
 	atomic_signal_fence(memory_order_seq_cst);
-	if (w->copies.cap > REPLY_KEEP_BYTES)
-		buf_free(&w->copies);
-	if (w->reply.cap > REPLY_KEEP_BYTES)
-		buf_free(&w->reply); /* before the proxy makes its copy of a big one */
+	buf_trim(&w->copies, REPLY_KEEP_BYTES);
+	buf_trim(&w->reply, REPLY_KEEP_BYTES); /* before the proxy makes its copy of a big one */
 	if (w->shard.account.claimed_bytes != 0)
 		claim_release(w);
 	w->page->open_link = UINT64_MAX;

@@ -22,14 +22,6 @@ enum {
 	BUSY_PERIOD_MS = 100,
 };
 
-static void drop_front(struct buf *b, size_t bytes)
-{
-	if (bytes > 0)
-		buf_consume(b, bytes);
-	if (b->len == 0 && b->cap > KEEP_BYTES)
-		buf_free(b);
-}
-
 /* The clock puts its numbers above those of an earlier process, whose cuts may still be queued. */
 static void begin_session(struct changes_reader *r)
 {
@@ -132,7 +124,7 @@ static void apply_batch(struct changes_reader *r, struct worker_link *l)
 		apply_record(r, l, &in);
 	}
 	l->applied = 0;
-	drop_front(&l->batches, l->batches.len - all.left);
+	buf_drain(&l->batches, l->batches.len - all.left, KEEP_BYTES);
 	end_batch(r, l, &head);
 }
 
@@ -220,7 +212,7 @@ static bool take_message(struct changes_reader *r, struct worker_link *l)
 		reader_take_snapshots(l, &message);
 	else
 		l->has_news = true;
-	drop_front(&l->in, l->in.len - all.left);
+	buf_drain(&l->in, l->in.len - all.left, KEEP_BYTES);
 	return true;
 }
 
@@ -240,7 +232,7 @@ static void receive(struct changes_reader *r, struct worker_link *l)
 static void send_requests(const struct changes_reader *r, struct worker_link *l)
 {
 	const ssize_t n = l->out.len > 0 ? write(l->fd, l->out.data, l->out.len) : 0;
-	drop_front(&l->out, n > 0 ? (size_t)n : 0);
+	buf_drain(&l->out, n > 0 ? (size_t)n : 0, KEEP_BYTES);
 	if (l->awaits_room != (l->out.len > 0)) {
 		l->awaits_room = l->out.len > 0;
 		watch(r, l, EPOLL_CTL_MOD);

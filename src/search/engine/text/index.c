@@ -252,13 +252,6 @@ static bool are_equal(const struct text_document *a, const struct text_document 
 	return a->count == 0 || a->language == b->language;
 }
 
-static void reset(struct buf *working)
-{
-	if (working->cap > WORKING_BYTES_KEPT)
-		buf_free(working);
-	working->len = 0;
-}
-
 FAULT_FUNCTION void text_index_update(struct text_index *index, uint32_t doc,
 				      const struct text_document *before,
 				      const struct text_document *after)
@@ -281,9 +274,9 @@ FAULT_FUNCTION void text_index_update(struct text_index *index, uint32_t doc,
 		finish_change(index, &changes[i]);
 	}
 	set_norms(index, doc, added.length, frequency_max);
-	reset(&index->scratch);
-	reset(&index->changes);
-	reset(&index->occurrences);
+	buf_reset(&index->scratch, WORKING_BYTES_KEPT);
+	buf_reset(&index->changes, WORKING_BYTES_KEPT);
+	buf_reset(&index->occurrences, WORKING_BYTES_KEPT);
 }
 
 void text_index_survey(struct text_index *index, struct text_value value, struct survey *survey)
@@ -297,7 +290,7 @@ void text_index_survey(struct text_index *index, struct text_value value, struct
 		if (!word_equals(stem, word))
 			survey_add_term(survey, index->terms[TERM_STEM], TERM_STEM, stem);
 	}
-	reset(&index->scratch);
+	buf_reset(&index->scratch, WORKING_BYTES_KEPT);
 }
 
 struct text_stats text_index_stats(const struct text_index *index)
