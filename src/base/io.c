@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 /* Bytes asked for by one read. */
@@ -61,6 +62,22 @@ int io_read_file(const char *path, size_t size_max, struct buf *out)
 		out->len = start;
 	close(fd);
 	return err;
+}
+
+int io_sync_and_close(int fd, int err)
+{
+	if (err == 0 && fsync(fd) != 0)
+		err = -errno;
+	close(fd);
+	return err;
+}
+
+bool io_is_same_file(int a, int b)
+{
+	struct stat x, y;
+
+	return fstat(a, &x) == 0 && fstat(b, &y) == 0 && x.st_dev == y.st_dev &&
+	       x.st_ino == y.st_ino;
 }
 
 int io_set_cloexec(int fd, bool on)

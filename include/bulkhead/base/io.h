@@ -23,6 +23,12 @@ int io_write_all(int fd, const void *p, size_t n);
  */
 int io_read_file(const char *path, size_t size_max, struct buf *out);
 
+/* Closes `fd`. Returns `err` if that is set, and else the result of a sync before the close. */
+int io_sync_and_close(int fd, int err);
+
+/* Whether both descriptors are open on the same file. */
+bool io_is_same_file(int a, int b);
+
 /* Sets or clears close-on-exec. */
 int io_set_cloexec(int fd, bool on);
 

@@ -27,15 +27,6 @@
 
 enum { DIRECTORY = O_RDONLY | O_DIRECTORY };
 
-/* Closes the file. Returns `err` if that is set, and else the result of a sync. */
-static int sync_and_close(int fd, int err)
-{
-	if (err == 0 && fsync(fd) != 0)
-		err = -errno;
-	close(fd);
-	return err;
-}
-
 /* Returns a descriptor or a negative errno. The caller syncs the parent. */
 static int make_directory(int parent, const char *name)
 {
@@ -48,7 +39,7 @@ static int write_file(int dir, const char *name, const void *bytes, size_t len)
 {
 	const int fd = log_open_name(dir, name, O_WRONLY | O_CREAT);
 
-	return fd < 0 ? fd : sync_and_close(fd, io_write_all(fd, bytes, len));
+	return fd < 0 ? fd : io_sync_and_close(fd, io_write_all(fd, bytes, len));
 }
 
 /* ---- the files of a shard ---- */
@@ -69,7 +60,7 @@ static int copy_file(int from_dir, int to_dir, const char *name, uint64_t bytes)
 		err = wal_write_mark(&wal_disk, &(struct wal_file){ .fd = to }, 0, 0);
 	if (from >= 0)
 		close(from);
-	return to < 0 ? err : sync_and_close(to, err);
+	return to < 0 ? err : io_sync_and_close(to, err);
 }
 
 /* The WAL may be on another file system, or on one without hard links. */
@@ -138,7 +129,8 @@ static int link_shard(const struct unsent_links *links, int new_dir, unsigned sh
 		return from;
 	const int to = make_directory(new_dir, name);
 	const int err =
-		to < 0 ? to : sync_and_close(to, link_files(from, to, links->durable_lsn[shard]));
+		to < 0 ? to
+		       : io_sync_and_close(to, link_files(from, to, links->durable_lsn[shard]));
 
 	close(from);
 	return err;
@@ -155,7 +147,7 @@ static int fill(const struct unsent_links *links, int new_dir, const struct buf 
 		return wal;
 	for (unsigned i = 0; i < links->shards && err == 0; i++)
 		err = link_shard(links, new_dir, i);
-	err = sync_and_close(wal, err);
+	err = io_sync_and_close(wal, err);
 	return err != 0 ? err
 			: write_file(new_dir, UNSENT_REQUEST_NAME, request->data, request->len);
 }
@@ -180,7 +172,7 @@ static int make_links(struct unsent_links *links, int dir, uint64_t epoch,
 	int err = log_remove_tree(dir, new_name);
 	const int new_dir = err != 0 ? err : make_directory(dir, new_name);
 
-	err = new_dir < 0 ? new_dir : sync_and_close(new_dir, fill(links, new_dir, request));
+	err = new_dir < 0 ? new_dir : io_sync_and_close(new_dir, fill(links, new_dir, request));
 	if (err == 0 && renameat(dir, new_name, dir, name) != 0)
 		err = -errno;
 	if (err != 0) {
@@ -238,5 +230,5 @@ int unsent_links_make(struct unsent_links *links)
 		return -errno;
 	const int dir = openat(links->dir_fd, UNSENT_DIR, DIRECTORY | O_CLOEXEC);
 
-	return dir < 0 ? -errno : sync_and_close(dir, link_unsaved(links, dir));
+	return dir < 0 ? -errno : io_sync_and_close(dir, link_unsaved(links, dir));
 }

@@ -24,6 +24,7 @@
 
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/colocate.h"
+#include "bulkhead/base/io.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
@@ -223,19 +224,11 @@ struct request {
 	struct control_log answer;
 };
 
-static bool is_same_file(int a, int b)
-{
-	struct stat x, y;
-
-	return fstat(a, &x) == 0 && fstat(b, &y) == 0 && x.st_dev == y.st_dev &&
-	       x.st_ino == y.st_ino;
-}
-
 /* The worker may hold the lock already, through `held`. */
 static int lock_directory(int dir, int held)
 {
-	int fd = is_same_file(dir, held) ? fcntl(held, F_DUPFD_CLOEXEC, 0)
-					 : openat(dir, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	int fd = io_is_same_file(dir, held) ? fcntl(held, F_DUPFD_CLOEXEC, 0)
+					    : openat(dir, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	int err;
 
 	if (fd < 0)

@@ -77,14 +77,6 @@ static int create_file(int dir, const char *suffix)
 	return fd >= 0 ? fd : -errno;
 }
 
-static int sync_and_close(int fd, int err)
-{
-	if (err == 0 && fsync(fd) != 0)
-		err = -errno;
-	close(fd);
-	return err;
-}
-
 /* Without frames; but its position tells a start that a checkpoint has to be there. */
 static int write_log(int dir, unsigned shard, unsigned shards)
 {
@@ -94,7 +86,8 @@ static int write_log(int dir, unsigned shard, unsigned shards)
 	if (f.fd < 0)
 		return f.fd;
 	const int err = wal_write_rule(&wal_disk, &f);
-	return sync_and_close(f.fd, err != 0 ? err : wal_write_head(&wal_disk, &f, shard, shards));
+	return io_sync_and_close(f.fd,
+				 err != 0 ? err : wal_write_head(&wal_disk, &f, shard, shards));
 }
 
 int divide_create_files(int new_dir, unsigned shard, unsigned shards)
@@ -105,7 +98,7 @@ int divide_create_files(int new_dir, unsigned shard, unsigned shards)
 	if (dir < 0)
 		return -errno;
 	const int fd = create_file(dir, CHECKPOINT_SUFFIX);
-	const int err = sync_and_close(dir, fd < 0 ? fd : write_log(dir, shard, shards));
+	const int err = io_sync_and_close(dir, fd < 0 ? fd : write_log(dir, shard, shards));
 	if (err != 0 && fd >= 0)
 		close(fd);
 	return err != 0 ? err : fd;
@@ -114,7 +107,7 @@ int divide_create_files(int new_dir, unsigned shard, unsigned shards)
 static int write_shard(struct shard *sh, unsigned shard, unsigned shards, int new_dir)
 {
 	const int fd = divide_create_files(new_dir, shard, shards);
-	return fd < 0 ? fd : sync_and_close(fd, write_checkpoint(sh, shard, shards, fd));
+	return fd < 0 ? fd : io_sync_and_close(fd, write_checkpoint(sh, shard, shards, fd));
 }
 
 static _Noreturn void give_up(int dir_fd, int err)

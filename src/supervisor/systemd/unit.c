@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "bulkhead/base/io.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/ipc/service.h"
 #include "bulkhead/supervisor/notify.h"
@@ -18,14 +19,6 @@ const char *unit_write_hint(int error)
 	       "ReadWritePaths= (systemctl edit bulkhead) that belong to its user";
 }
 
-static bool is_same_file(int a, int b)
-{
-	struct stat x, y;
-
-	return fstat(a, &x) == 0 && fstat(b, &y) == 0 && x.st_dev == y.st_dev &&
-	       x.st_ino == y.st_ino;
-}
-
 void unit_link_dir(const struct supervisor *sup)
 {
 	const char *state = notify_is_on() ? getenv("STATE_DIRECTORY") : NULL;
@@ -34,7 +27,7 @@ void unit_link_dir(const struct supervisor *sup)
 	if (fd < 0)
 		return;
 	(void)unlinkat(fd, SERVICE_DIR_LINK, 0);
-	if (!is_same_file(fd, sup->node.dir_fd) &&
+	if (!io_is_same_file(fd, sup->node.dir_fd) &&
 	    symlinkat(sup->node.dir, fd, SERVICE_DIR_LINK) != 0)
 		log_warn("cannot create %s/" SERVICE_DIR_LINK ": %m; bulkheadctl needs --dir %s",
 			 state, sup->node.dir);

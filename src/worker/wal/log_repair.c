@@ -10,6 +10,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "bulkhead/base/io.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/log/checkpoint.h"
@@ -28,15 +29,6 @@ bool log_is_replaced(struct worker_log *log)
 	return fd == -ENOENT;
 }
 
-/* Returns `err`, or the error of the sync. */
-static int sync_and_close(int fd, int err)
-{
-	if (err == 0 && fsync(fd) != 0)
-		err = -errno;
-	close(fd);
-	return err;
-}
-
 static int write_checkpoint(struct worker_log *log, uint64_t lsn)
 {
 	const int fd = log_ask(log, LOG_CHECKPOINT_NEW, 0, NULL);
@@ -50,7 +42,7 @@ static int write_checkpoint(struct worker_log *log, uint64_t lsn)
 	checkpoint_end(c);
 	const int err = wal_write_all(&wal_disk, fd, out.data, out.len, 0);
 	buf_free(&out);
-	return sync_and_close(fd, err);
+	return io_sync_and_close(fd, err);
 }
 
 static int write_header(struct worker_log *log, uint64_t lsn)
@@ -63,7 +55,7 @@ static int write_header(struct worker_log *log, uint64_t lsn)
 	int err = wal_write_rule(&wal_disk, &file);
 	if (err == 0)
 		err = wal_write_head(&wal_disk, &file, log->w->index, log->w->shards);
-	return sync_and_close(file.fd, err);
+	return io_sync_and_close(file.fd, err);
 }
 
 static int write_files(struct worker_log *log, uint64_t lsn)
@@ -72,7 +64,7 @@ static int write_files(struct worker_log *log, uint64_t lsn)
 	if (err != 0)
 		return err;
 	const int dir = log_ask(log, LOG_CHECKPOINT_KEEP, FIRST_FILE, NULL);
-	return dir < 0 ? dir : sync_and_close(dir, write_header(log, lsn));
+	return dir < 0 ? dir : io_sync_and_close(dir, write_header(log, lsn));
 }
 
 void log_begin_empty(struct worker_log *log, uint64_t key)
