@@ -272,7 +272,8 @@ void worker_read_control(struct worker *w)
 	}
 }
 
-void worker_read_control_while_loading(struct worker *w)
+/* Call regularly during a long start: new proxies and setting changes wait for every worker. */
+static void worker_read_control_while_loading(struct worker *w)
 {
 	crashpage_beat(w->crash);
 	while (!w->is_stopping && control_peek(PROCFD_CONTROL) != 0)
@@ -287,9 +288,11 @@ static bool may_come_in_request(unsigned type)
 	       type == CONTROL_TRAINER || type == CONTROL_CHANNEL;
 }
 
-/* The next generation of a proxy waits for the acknowledgement because it clears the intent. That
+/* In the middle of a request that takes long: takes the messages without which no proxy could be
+ * replaced. True: the worker is to stop.
+ * The next generation of a proxy waits for the acknowledgement because it clears the intent. That
  * is not looked at again before the request has ended. */
-bool worker_glance_at_control(struct worker *w)
+static bool worker_glance_at_control(struct worker *w)
 {
 	static struct control_message msg;
 	for (;;) {

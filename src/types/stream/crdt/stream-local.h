@@ -96,7 +96,6 @@ struct stream_head {
 	uint64_t added;                     /* that node's share of entries-added */
 };
 
-void wire_put_stream_head(struct buf *out, const struct stream_head *head);
 struct stream_head wire_stream_head(struct wire *in, uint64_t dot);
 
 void stream_heads_load(struct replicated_stream *s);

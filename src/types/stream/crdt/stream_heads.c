@@ -21,7 +21,7 @@ static size_t count_of(const struct buf *b)
 	return b->len / sizeof(struct stream_head);
 }
 
-void wire_put_stream_head(struct buf *out, const struct stream_head *head)
+static void wire_put_stream_head(struct buf *out, const struct stream_head *head)
 {
 	wire_put_stream_id(out, head->last);
 	wire_put_stream_id(out, head->max_deleted);
