@@ -50,7 +50,7 @@ static void log_round(struct replica *r, const struct cut_round *round, struct c
 		mut_cut(sh, cut, is_partial);
 	tx_touch_quiet(sh, &page->round.logged, sizeof(page->round.logged));
 	page->round.logged = page->round.staged;
-	if (round->shards == 0 || FAULT_BREAKS("strong.cut"))
+	if (round->shards == 0)
 		return;
 	tx_touch_quiet(sh, &page->log.key_base, sizeof(page->log.key_base));
 	page->log.key_base++;

@@ -178,7 +178,7 @@ void round_stage(struct replica *r, struct wire *in, enum refusal pressure, stru
 	store_release(&words->is_alone, flags >> 1);
 	words->cut = cut;
 	words->leads = leads;
-	if (!r->config.has_gate && !FAULT_BREAKS("prefix.log"))
+	if (!r->config.has_gate)
 		words->loggable = number;
 	r->is_cut_due = true;
 	store_release(&words->staged, number);

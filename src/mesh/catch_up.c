@@ -102,8 +102,6 @@ void catch_up_note_strong_seed(struct mesh *m)
  * that no longer hold. Reconnecting discards both, so within a link vectors only grow. */
 void catch_up_after_loss(struct mesh *m, unsigned shard, const char *cause)
 {
-	if (FAULT_BREAKS("mesh.reconnect"))
-		return;
 	m->self.recoveries++;
 	if (m->catch_up.state == MESH_CAUGHT_UP)
 		begin(m, MESH_BEHIND);

@@ -420,7 +420,7 @@ static bool take_next(struct batch *b, struct reader *r)
 	}
 	if (awaits_fsync(r))
 		return false;
-	if (r->head.shards != 0 && !FAULT_BREAKS("mesh.cross_shard"))
+	if (r->head.shards != 0)
 		return take_cross_shard(b, r->head.key, r->head.shards);
 	take_frame(b, r);
 	return true;

@@ -55,7 +55,7 @@ uint64_t channel_durable_lsn(const struct worker_channel *channel)
  * the bound has been raised: a part that had run before this check is covered or never saved. */
 static bool may_be_redone(const struct mesh *m, const struct log_words *log)
 {
-	if (m->escrow_key_bound == NULL || FAULT_BREAKS("mesh.escrow"))
+	if (m->escrow_key_bound == NULL)
 		return false;
 	uint64_t bound = atomic_load(m->escrow_key_bound);
 	uint64_t synced_key = load_acquire(&log->synced_key);
