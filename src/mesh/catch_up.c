@@ -230,7 +230,7 @@ static void set_goals(const struct mesh *m, struct peer_link *l)
 		if (shard->is_stalled || !m->partition[p].channel->is_ready ||
 		    (shard->clock_ms < l->report.first_ms && !is_overdue(m, l)))
 			continue;
-		stored_set(&c->goal[p], stored_get(&l->report.latest[p]));
+		stored_set(&c->goal[p], peer_latest(l, p));
 		partset_add(&c->has_goal, p);
 	}
 }

@@ -48,7 +48,7 @@ static bool has_relocations_of(const struct mesh *m, const struct peer_link *l)
 {
 	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
 		const struct vector *own = stored_get(&m->partition[p].applied),
-				    *theirs = stored_get(&l->report.latest[p]);
+				    *theirs = peer_latest(l, p);
 		if (!l->report.has_arrived || report_shard(l, p)->is_stalled)
 			return false;
 		for (const struct span *s = theirs->span; s < theirs->span + theirs->count; s++) {

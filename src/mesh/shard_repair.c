@@ -58,7 +58,7 @@ static struct survey survey_peers(const struct mesh *m, const struct worker_chan
 			if (!is_source(m, m->link[i], p))
 				continue;
 			has_source = true;
-			stored_join(&theirs, stored_get(&m->link[i]->report.latest[p]));
+			stored_join(&theirs, peer_latest(m->link[i], p));
 		}
 		const bool has_data = stored_get(&theirs)->count > 0;
 		s.unavailable += !has_source;

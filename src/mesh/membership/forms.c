@@ -25,11 +25,6 @@ static const struct vector *own(const struct mesh *m, unsigned p)
 	return stored_get(&m->partition[p].applied);
 }
 
-static const struct vector *reported(const struct peer_link *l, unsigned p)
-{
-	return stored_get(&l->report.latest[p]);
-}
-
 /* ---- wishes ---- */
 
 static enum peer_wish own_wish(const struct mesh *m)
@@ -73,7 +68,8 @@ static unsigned count_uncopied(const struct mesh *m)
 		const struct partset shared =
 			partset_common(m->primary.writable, &m->link[i]->ownership.wants);
 		PARTSET_EACH (p, &shared) {
-			if (!vector_is_plain(own(m, p)) && vector_is_plain(reported(m->link[i], p)))
+			if (!vector_is_plain(own(m, p)) &&
+			    vector_is_plain(peer_latest(m->link[i], p)))
 				partset_add(&uncopied, p);
 		}
 	}
@@ -108,8 +104,8 @@ static bool has_foreign_peer(const struct mesh *m, unsigned p)
 	for (unsigned i = 0; i < m->links && m->consensus == NULL; i++) {
 		const struct peer_link *l = m->link[i];
 		if (partset_has(&l->report.behind, p) &&
-		    vectors_have_forked(reported(l, p), own(m, p)) &&
-		    vector_is_foreign(reported(l, p), own(m, p)))
+		    vectors_have_forked(peer_latest(l, p), own(m, p)) &&
+		    vector_is_foreign(peer_latest(l, p), own(m, p)))
 			return true;
 	}
 	return false;
@@ -118,7 +114,7 @@ static bool has_foreign_peer(const struct mesh *m, unsigned p)
 static bool has_all_writes(const struct mesh *m, unsigned p)
 {
 	for (unsigned i = 0; i < m->links; i++) {
-		if (!vector_includes(own(m, p), reported(m->link[i], p)) ||
+		if (!vector_includes(own(m, p), peer_latest(m->link[i], p)) ||
 		    report_shard(m->link[i], p)->is_stalled)
 			return false;
 	}
@@ -154,7 +150,7 @@ bool forms_has_plain(const struct mesh *m)
 	for (unsigned p = 0; p < BH_PARTITIONS && !has; p++) {
 		has = vector_is_plain(own(m, p));
 		for (unsigned i = 0; i < m->links; i++)
-			has |= vector_is_plain(reported(m->link[i], p));
+			has |= vector_is_plain(peer_latest(m->link[i], p));
 	}
 	return has;
 }
@@ -173,7 +169,7 @@ bool forms_need_primary(const struct mesh *m)
 	for (unsigned p = 0; p < BH_PARTITIONS && !needs; p++) {
 		needs = vector_is_plain(own(m, p));
 		for (unsigned i = 0; i < m->links && needs; i++)
-			needs = vector_term(reported(m->link[i], p)) <= vector_term(own(m, p));
+			needs = vector_term(peer_latest(m->link[i], p)) <= vector_term(own(m, p));
 	}
 	return needs;
 }

@@ -359,7 +359,7 @@ void members_note_unlink(struct peer_link *l)
 	for (unsigned p = 0; p < BH_PARTITIONS && l->report.has_arrived; p++) {
 		stored_free(&l->peer->unreached[p]);
 		if (partset_has(&l->report.behind, p))
-			stored_set(&l->peer->unreached[p], stored_get(&l->report.latest[p]));
+			stored_set(&l->peer->unreached[p], peer_latest(l, p));
 	}
 }
 

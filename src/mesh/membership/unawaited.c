@@ -131,7 +131,7 @@ bool unawaited_blocks_delta(const struct mesh *m, const struct delta *delta)
 bool unawaited_must_save(const struct mesh *m, unsigned p)
 {
 	for (unsigned i = 0; i < m->links; i++) {
-		if (unawaited_blocks_vector(m, p, stored_get(&m->link[i]->report.latest[p])))
+		if (unawaited_blocks_vector(m, p, peer_latest(m->link[i], p)))
 			return true;
 	}
 	return false;

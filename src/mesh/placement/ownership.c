@@ -302,7 +302,7 @@ static void claim(struct mesh *m, unsigned p)
 	const uint8_t field = (uint8_t)p;
 	struct worker_channel *channel = m->partition[p].channel;
 	for (unsigned i = 0; i < m->links; i++) {
-		if (vector_is_plain(stored_get(&m->link[i]->report.latest[p])))
+		if (vector_is_plain(peer_latest(m->link[i], p)))
 			return;
 	}
 	if (channel_has_room(channel, WINDOW_BYTES) && !channel->is_polling)

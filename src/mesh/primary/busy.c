@@ -83,7 +83,7 @@ static bool has_unreported(const struct mesh_partition *part, const struct peer_
 	    channel->scanned < load_acquire(&channel->page->replica.committed_own))
 		return true;
 	return part->own_last != 0 && partset_has(&l->ownership.wants, p) &&
-	       !vector_covers(stored_get(&l->report.latest[p]), part->own_last);
+	       !vector_covers(peer_latest(l, p), part->own_last);
 }
 
 struct partset busy_unreported(const struct mesh *m)

@@ -108,8 +108,7 @@ static bool may_pass_over(const struct mesh *m, const struct peer_link *l, unsig
 		return true;
 	/* A failed disk holds them back, and no client has had a reply to them. */
 	if (report_shard(l, p)->is_unsynced && !terms_has_diverged(m, l, p) &&
-	    lacks_only(stored_get(&m->partition[p].applied), stored_get(&l->report.latest[p]),
-		       l->peer->node_id))
+	    lacks_only(stored_get(&m->partition[p].applied), peer_latest(l, p), l->peer->node_id))
 		return true;
 	return cannot_send(l, p) && (is_forced(m, p) || FAULT_BREAKS("primary.busy"));
 }

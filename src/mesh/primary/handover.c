@@ -246,7 +246,7 @@ static bool has_all_writes(const struct mesh *m, const struct peer_link *l, unsi
 	const struct span *acked = &l->peer->applied[p];
 	for (const struct span *s = own->span; s < own->span + own->count; s++) {
 		bool is_acked = span_covers(acked, s->last) && acked->first_ms <= s->first_ms;
-		if (!is_acked && !vector_covers_span(stored_get(&l->report.latest[p]), s))
+		if (!is_acked && !vector_covers_span(peer_latest(l, p), s))
 			return FAULT_BREAKS("primary.delivery");
 	}
 	return true;

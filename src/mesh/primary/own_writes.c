@@ -50,7 +50,7 @@ static bool is_settled(const struct mesh *m, unsigned p)
 	return quorum_is_informed_by(m, l) && l->primary.rank[p] == leadership_rank(record) &&
 	       partset_has(&l->primary.stance.writing, p) &&
 	       partset_has(&l->primary.stance.ready, p) &&
-	       vector_covers(stored_get(&l->report.latest[p]), part->own_last);
+	       vector_covers(peer_latest(l, p), part->own_last);
 }
 
 static struct partset find_unsettled(const struct mesh *m)

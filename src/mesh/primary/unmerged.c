@@ -54,7 +54,7 @@ static bool has_latest_write(const struct mesh *m, const struct peer_link *l, un
 		if (!ownership_shares(m, l, p))
 			continue;
 		const struct vector *ours = stored_get(&m->partition[p].applied),
-				    *theirs = stored_get(&l->report.latest[p]);
+				    *theirs = peer_latest(l, p);
 		own_stamp = num_max(own_stamp, latest_missing(ours, theirs));
 		peer_stamp = num_max(peer_stamp, latest_missing(theirs, ours));
 	}
@@ -83,14 +83,13 @@ static struct partset find_deferred(const struct mesh *m, const struct peer_link
 
 static bool has_forked(const struct mesh *m, const struct peer_link *l, unsigned p)
 {
-	return m->consensus == NULL && vectors_have_forked(stored_get(&l->report.latest[p]),
-							   stored_get(&m->partition[p].fed));
+	return m->consensus == NULL &&
+	       vectors_have_forked(peer_latest(l, p), stored_get(&m->partition[p].fed));
 }
 
 static bool wins_fork(const struct mesh *m, const struct peer_link *l, unsigned p)
 {
-	const struct vector *ours = stored_get(&m->partition[p].fed),
-			    *theirs = stored_get(&l->report.latest[p]);
+	const struct vector *ours = stored_get(&m->partition[p].fed), *theirs = peer_latest(l, p);
 	if (vector_is_foreign(theirs, ours) || vector_is_foreign(ours, theirs))
 		return vector_is_plain(ours);
 	return !partset_has(&l->primary.stance.writing, p) &&
@@ -106,8 +105,7 @@ static bool has_other_history(const struct mesh *m, const struct peer_link *l)
 	PARTSET_EACH (p, &l->report.behind) {
 		if (!prefix_applies(m) || m->primary.is_spread || terms_has_diverged(m, l, p))
 			return false;
-		has |= terms_peer_has_diverged(m, l, p) &&
-		       vector_is_plain(stored_get(&l->report.latest[p]));
+		has |= terms_peer_has_diverged(m, l, p) && vector_is_plain(peer_latest(l, p));
 	}
 	return has;
 }

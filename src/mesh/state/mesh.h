@@ -683,6 +683,12 @@ static inline bool prefix_holds(const struct mesh *m, unsigned p)
 								 m->integrity.is_mending));
 }
 
+/* Returns the vector that the peer last reported for the partition. */
+static inline const struct vector *peer_latest(const struct peer_link *l, unsigned p)
+{
+	return stored_get(&l->report.latest[p]);
+}
+
 /* Returns true if the peer's data is at no cut, as of its last answer. What it leads always is. */
 static inline bool peer_is_torn(const struct peer_link *l, unsigned p)
 {

@@ -76,7 +76,7 @@ static void ask_to_replace(struct mesh *m, unsigned p)
 	wire_put_u8(queue, p);
 	wire_put_varint(queue, part->repair.attempt);
 	wire_put_vector(queue, stored_get(&part->fed));
-	wire_put_vector(queue, stored_get(&part->repair.source->report.latest[p]));
+	wire_put_vector(queue, peer_latest(part->repair.source, p));
 	wire_end_section(queue, begin);
 }
 
@@ -222,7 +222,7 @@ void copy_on_piece(struct mesh *m, struct peer_link *l, struct wire *in)
 static bool compares_keys(const struct mesh *m, unsigned p)
 {
 	const struct repair *r = &m->partition[p].repair;
-	return !r->replaces && !vector_is_plain(stored_get(&r->source->report.latest[p])) &&
+	return !r->replaces && !vector_is_plain(peer_latest(r->source, p)) &&
 	       !vector_is_plain(stored_get(&m->partition[p].fed)) &&
 	       (r->source->stream->remote.recoveries & PEER_HELLO_REMOVALS) != 0;
 }

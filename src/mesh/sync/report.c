@@ -110,7 +110,7 @@ static void retarget(const struct mesh *m, struct peer_link *l, unsigned p, uint
 		return;
 	}
 	struct target *target = &l->report.target[p];
-	stored_set(&target->vector, stored_get(&l->report.latest[p]));
+	stored_set(&target->vector, peer_latest(l, p));
 	target->clock_ms = report_shard(l, p)->clock_ms;
 	target->since_us = m->now.mono_us;
 	target->received_ms = received_ms;
@@ -242,8 +242,8 @@ void report_on_report(struct mesh *m, struct peer_link *l, struct wire *in)
 		if (!wire_vector(in, &v))
 			return;
 		bool is_dropped = m->ownership.factor != 0 && partset_has(&m->ownership.wants, p) &&
-				  !vector_includes(&v, stored_get(&l->report.latest[p]));
-		if (stored_get(&l->report.latest[p])->count == 0)
+				  !vector_includes(&v, peer_latest(l, p));
+		if (peer_latest(l, p)->count == 0)
 			note_own_stamps(m, p, &v);
 		stored_set(&l->report.latest[p], &v);
 		if (is_dropped) {

@@ -30,11 +30,6 @@
 /* A delta without operations may be on its way to the primary, which still takes it. */
 enum { SETTLE_US = TICK_US };
 
-static const struct vector *reported(const struct peer_link *l, unsigned p)
-{
-	return stored_get(&l->report.latest[p]);
-}
-
 /* ---- whose history counts ---- */
 
 static bool has_same_record(const struct mesh *m, const struct peer_link *l, unsigned p)
@@ -57,7 +52,8 @@ static const struct peer_link *find_history(const struct mesh *m, unsigned p)
 			continue;
 		if (partset_has(&l->primary.stance.writing, p))
 			return l->peer->node_id == m->members.table.primary[p].node_id ? l : NULL;
-		if (best == NULL || vector_term(reported(l, p)) > vector_term(reported(best, p)))
+		if (best == NULL ||
+		    vector_term(peer_latest(l, p)) > vector_term(peer_latest(best, p)))
 			best = l;
 	}
 	return best;
@@ -88,7 +84,7 @@ static uint64_t digest_unsent(const struct vector *own, const struct vector *his
 
 static uint64_t digest_for(const struct mesh *m, const struct peer_link *l, unsigned p)
 {
-	return digest_unsent(stored_get(&m->partition[p].fed), reported(l, p));
+	return digest_unsent(stored_get(&m->partition[p].fed), peer_latest(l, p));
 }
 
 bool divergence_is_source(const struct mesh *m, const struct peer_link *l, unsigned p)
@@ -145,8 +141,8 @@ static bool may_find_more(const struct mesh *m)
 	for (unsigned p = 0; p < BH_PARTITIONS && l != NULL && has_sole_primary(m); p++) {
 		const struct vector *fed = stored_get(&m->partition[p].fed);
 		if (!divergence_has(&m->divergence, p) && partset_has(&l->ownership.wants, p) &&
-		    vector_term(reported(l, p)) <= vector_term(fed) &&
-		    !vector_includes(reported(l, p), fed) &&
+		    vector_term(peer_latest(l, p)) <= vector_term(fed) &&
+		    !vector_includes(peer_latest(l, p), fed) &&
 		    (vector_is_plain(fed) || elapsed_us(m, m->divergence.grown_us) < STALL_US))
 			return true;
 	}
@@ -179,10 +175,10 @@ static void put_diverged(const struct mesh *m, struct buf *entries, uint64_t *te
 		if (l == NULL || d->saved[p] == digest_for(m, l, p))
 			continue;
 		buf_clear(&history);
-		wire_put_vector(&history, reported(l, p));
+		wire_put_vector(&history, peer_latest(l, p));
 		unsent_entry_put(entries, &(struct unsent_entry){ p, digest_for(m, l, p),
 								  slice_of_buf(&history) });
-		*term = num_max(*term, vector_term(reported(l, p)));
+		*term = num_max(*term, vector_term(peer_latest(l, p)));
 	}
 	buf_free(&history);
 }

@@ -27,21 +27,21 @@ uint64_t mesh_term_ms(const struct mesh *m)
 
 bool terms_peer_has_diverged(const struct mesh *m, const struct peer_link *l, unsigned p)
 {
-	return terms_apply(m) && vector_has_diverged(stored_get(&l->report.latest[p]),
-						     stored_get(&m->partition[p].fed));
+	return terms_apply(m) &&
+	       vector_has_diverged(peer_latest(l, p), stored_get(&m->partition[p].fed));
 }
 
 bool terms_has_diverged(const struct mesh *m, const struct peer_link *l, unsigned p)
 {
-	return terms_apply(m) && vector_has_diverged(stored_get(&m->partition[p].fed),
-						     stored_get(&l->report.latest[p]));
+	return terms_apply(m) &&
+	       vector_has_diverged(stored_get(&m->partition[p].fed), peer_latest(l, p));
 }
 
 bool terms_withhold(const struct mesh *m, const struct peer_link *l, unsigned p)
 {
 	return terms_has_diverged(m, l, p) ||
-	       (terms_apply(m) && vector_has_diverged(stored_get(&m->partition[p].applied),
-						      stored_get(&l->report.latest[p])));
+	       (terms_apply(m) &&
+		vector_has_diverged(stored_get(&m->partition[p].applied), peer_latest(l, p)));
 }
 
 /* Workers that may still write can have more than `fed` shows. */
@@ -72,8 +72,7 @@ static bool has_diverged_from_third(const struct mesh *m, const struct peer_link
 		return false;
 	for (unsigned i = 0; i < m->links; i++) {
 		if (reach_hears(m, m->link[i]) &&
-		    vector_has_diverged(stored_get(&l->report.latest[p]),
-					stored_get(&m->link[i]->report.latest[p])))
+		    vector_has_diverged(peer_latest(l, p), peer_latest(m->link[i], p)))
 			return true;
 	}
 	return false;
@@ -81,8 +80,7 @@ static bool has_diverged_from_third(const struct mesh *m, const struct peer_link
 
 bool terms_differ(const struct mesh *m, const struct peer_link *l, unsigned p)
 {
-	return terms_refuse_state(m, p, stored_get(&l->report.latest[p])) ||
-	       has_diverged_from_third(m, l, p);
+	return terms_refuse_state(m, p, peer_latest(l, p)) || has_diverged_from_third(m, l, p);
 }
 
 /* Two datasets that have met share no write. After the first delta of a replay they would, and the
@@ -90,7 +88,7 @@ bool terms_differ(const struct mesh *m, const struct peer_link *l, unsigned p)
 bool terms_forbid_replay(const struct mesh *m, const struct peer_link *l, unsigned p)
 {
 	const struct vector *fed = stored_get(&m->partition[p].fed);
-	const struct vector *theirs = stored_get(&l->report.latest[p]);
+	const struct vector *theirs = peer_latest(l, p);
 	return terms_apply(m) && vector_term(fed) != vector_term(theirs) &&
 	       vector_is_foreign(theirs, fed) && vector_is_foreign(fed, theirs);
 }
@@ -141,7 +139,7 @@ static uint64_t least_term(const struct mesh *m, unsigned p, uint64_t of_record)
 		if (!partset_has(&l->report.behind, p) ||
 		    l->primary.rank[p] != leadership_rank(record))
 			continue;
-		const struct vector *v = stored_get(&l->report.latest[p]);
+		const struct vector *v = peer_latest(l, p);
 		const uint64_t theirs = vector_term(v);
 		if (theirs > marked ||
 		    (theirs == marked && term_is_plain(marked) && !vector_includes(fed, v)))

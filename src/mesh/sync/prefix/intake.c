@@ -209,8 +209,7 @@ bool intake_prepare_copy(struct mesh *m)
 	const struct peer_link *primary = sizes_find_excess(m);
 	if (primary != NULL) {
 		PARTSET_EACH (p, &primary->report.behind)
-			repair_pause(m, p, REFUSAL_MEMORY, stored_get(&primary->report.latest[p]),
-				     false);
+			repair_pause(m, p, REFUSAL_MEMORY, peer_latest(primary, p), false);
 		if (m->held.bytes > 0 && m->round.stage == ROUND_IDLE)
 			start_over(m);
 		return false;

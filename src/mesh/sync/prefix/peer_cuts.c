@@ -81,7 +81,7 @@ void peer_cuts_on_answer(const struct mesh *m, struct peer_link *l, struct wire 
 		join(cut, p, &v);
 	}
 	for (unsigned p = 0; p < BH_PARTITIONS; p++) {
-		join(cut, p, stored_get(&l->report.latest[p]));
+		join(cut, p, peer_latest(l, p));
 		if (peer_is_torn(l, p) || !peer_cuts_concern(m, l, p))
 			stored_free(&cut->of[p]);
 	}
