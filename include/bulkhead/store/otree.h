@@ -72,6 +72,9 @@ uint64_t otree_rank(const struct otree *t, const struct otree_type *type, const 
 struct otree_pos otree_at(const struct otree *t, uint64_t rank);
 struct otree_pos otree_next(struct otree_pos pos);
 struct otree_pos otree_prev(struct otree_pos pos);
+/* Declares `pos` and takes it through all items, in order. */
+#define OTREE_EACH(pos, t) \
+	for (struct otree_pos pos = otree_first(t); !otree_is_end(pos); pos = otree_next(pos))
 
 /* ---- changing ---- */
 

@@ -130,8 +130,7 @@ void run_xinfo_consumers(struct exec *x)
 		return;
 	}
 	resp_write_array_head(x->reply, consumer_count(g));
-	for (struct otree_pos pos = otree_first(&g->consumers); !otree_is_end(pos);
-	     pos = otree_next(pos)) {
+	OTREE_EACH (pos, &g->consumers) {
 		const struct stream_consumer *c = stream_consumer_at(pos);
 		if (stream_consumer_is_released(c))
 			continue;
@@ -201,8 +200,7 @@ static bool reply_full_group(struct exec *x, const struct stream *s, const struc
 		return false;
 	name_field(x, "consumers");
 	resp_write_array_head(x->reply, consumer_count(g));
-	for (struct otree_pos pos = otree_first(&g->consumers); !otree_is_end(pos);
-	     pos = otree_next(pos)) {
+	OTREE_EACH (pos, &g->consumers) {
 		if (stream_consumer_at(pos) != nobody &&
 		    !reply_full_consumer(x, stream_consumer_at(pos), count))
 			return false;
@@ -217,8 +215,7 @@ static void reply_full(struct exec *x, const struct stream *s, uint64_t count)
 		return;
 	name_field(x, "groups");
 	resp_write_array_head(x->reply, s->groups.count);
-	for (struct otree_pos pos = otree_first(&s->groups); !otree_is_end(pos);
-	     pos = otree_next(pos)) {
+	OTREE_EACH (pos, &s->groups) {
 		if (!reply_full_group(x, s, stream_group_at(pos), count))
 			return;
 	}

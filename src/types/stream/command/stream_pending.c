@@ -98,8 +98,7 @@ static void list_pending(struct exec *x, const struct listing *l, const struct o
 static void reply_consumers(struct exec *x, const struct stream_group *g)
 {
 	size_t at = x->reply->len, n = 0;
-	for (struct otree_pos pos = otree_first(&g->consumers); !otree_is_end(pos);
-	     pos = otree_next(pos)) {
+	OTREE_EACH (pos, &g->consumers) {
 		const struct stream_consumer *c = stream_consumer_at(pos);
 		if (c->pending.count == 0 || stream_consumer_is_released(c))
 			continue;

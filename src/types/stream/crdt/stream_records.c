@@ -145,8 +145,7 @@ static struct wire list_names(const struct group_records *g, enum record_table t
 	const struct otree_type *type =
 		table == RECORD_CONSUMER ? &stream_consumer_type : &stream_item_type;
 	struct buf *names = replica_buffer(g->s->o->r);
-	for (struct otree_pos pos = otree_first(tree_of(g, table)); !otree_is_end(pos);
-	     pos = otree_next(pos)) {
+	OTREE_EACH (pos, tree_of(g, table)) {
 		const void *item = otree_item(type, pos);
 		if (table == RECORD_CONSUMER) {
 			const struct stream_consumer *c = *(struct stream_consumer *const *)item;

@@ -198,8 +198,7 @@ static void restore_released(struct feed *f, struct effect e, const struct strea
 	if (c == NULL)
 		return;
 	stream_tell_whose(&e, g, c);
-	for (struct otree_pos pos = otree_first(&c->pending); !otree_is_end(pos);
-	     pos = otree_next(pos)) {
+	OTREE_EACH (pos, &c->pending) {
 		const struct stream_item *item = otree_item(&stream_item_type, pos);
 		e.id = item->id;
 		e.count = ((const struct stream_pending *)item->ptr)->count;

@@ -65,8 +65,7 @@ static void put_consumer(struct buf *out, const struct stream_consumer *c, uint8
 	if (kind >= RDB_STREAM_LISTPACKS_3)
 		rdb_put_word(out, (uint64_t)c->active_ms);
 	rdb_put_len(out, c->pending.count);
-	for (struct otree_pos pos = otree_first(&c->pending); !otree_is_end(pos);
-	     pos = otree_next(pos)) {
+	OTREE_EACH (pos, &c->pending) {
 		const struct stream_item *item = otree_item(&stream_item_type, pos);
 		put_raw_id(out, item->id);
 	}
@@ -78,8 +77,7 @@ static void put_group(struct buf *out, const struct stream_group *g, uint8_t kin
 	put_id(out, g->last);
 	rdb_put_len(out, (uint64_t)g->entries_read);
 	rdb_put_len(out, g->pending.count);
-	for (struct otree_pos pos = otree_first(&g->pending); !otree_is_end(pos);
-	     pos = otree_next(pos)) {
+	OTREE_EACH (pos, &g->pending) {
 		const struct stream_item *item = otree_item(&stream_item_type, pos);
 		const struct stream_pending *p = item->ptr;
 		put_raw_id(out, item->id);
@@ -91,8 +89,7 @@ static void put_group(struct buf *out, const struct stream_group *g, uint8_t kin
 	const struct stream_consumer *unused =
 		released != NULL && released->pending.count == 0 ? released : NULL;
 	rdb_put_len(out, g->consumers.count - (unused != NULL));
-	for (struct otree_pos pos = otree_first(&g->consumers); !otree_is_end(pos);
-	     pos = otree_next(pos)) {
+	OTREE_EACH (pos, &g->consumers) {
 		const struct stream_consumer *c = stream_consumer_at(pos);
 		if (c != unused)
 			put_consumer(out, c, kind);
@@ -131,8 +128,7 @@ static void put_stream(struct buf *out, const struct stream *s, uint8_t kind)
 	const struct stream_group *g;
 	rdb_put_byte(out, kind);
 	rdb_put_len(out, s->nodes.count);
-	for (struct otree_pos pos = otree_first(&s->nodes); !otree_is_end(pos);
-	     pos = otree_next(pos)) {
+	OTREE_EACH (pos, &s->nodes) {
 		const struct stream_item *item = otree_item(&stream_item_type, pos);
 		put_node(out, item->id, item->ptr);
 	}

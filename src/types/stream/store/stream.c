@@ -251,8 +251,7 @@ uint64_t stream_trim_count(const struct stream *s, const struct stream_trim *t)
 	uint64_t goes = 0;
 	if (!t->by_id && !t->is_whole_only)
 		return s->length > t->length ? s->length - t->length : 0;
-	for (struct otree_pos pos = otree_first(&s->nodes); !otree_is_end(pos);
-	     pos = otree_next(pos)) {
+	OTREE_EACH (pos, &s->nodes) {
 		const struct stream_item *item = otree_item(&stream_item_type, pos);
 		const struct stream_node *node = item->ptr;
 		uint64_t left = s->length - goes;

@@ -234,8 +234,7 @@ void stream_group_index(struct shard *sh, unsigned partition, struct stream_grou
 	if (g->deliveries.count == g->pending.count)
 		return;
 	buf_clear(&items);
-	for (struct otree_pos pos = otree_first(&g->pending); !otree_is_end(pos);
-	     pos = otree_next(pos)) {
+	OTREE_EACH (pos, &g->pending) {
 		const struct stream_item *item = otree_item(&stream_item_type, pos);
 		const struct stream_delivery d = stream_delivery_of(item->id, item->ptr);
 		buf_append(&items, &d, sizeof(d));

@@ -85,8 +85,7 @@ void stream_tell_group(struct effect_sink *to, const struct effect *base,
 	effect.id = g->last;
 	effect.offset = (uint64_t)g->entries_read + 1;
 	to->emit(to, &effect);
-	for (struct otree_pos pos = otree_first(&g->consumers); !otree_is_end(pos);
-	     pos = otree_next(pos)) {
+	OTREE_EACH (pos, &g->consumers) {
 		const struct stream_consumer *c = stream_consumer_at(pos);
 		effect = group_effect(base, EFFECT_CONSUMER_SET, g, c);
 		effect.expire_ms = (uint64_t)c->seen_ms;
@@ -113,8 +112,7 @@ void stream_tell_rest(struct effect_sink *to, const struct effect *base, const s
 	stream_tell_idmp(to, base, s);
 	STREAM_EACH_GROUP (g, s) {
 		stream_tell_group(to, base, g);
-		for (struct otree_pos pos = otree_first(&g->pending); !otree_is_end(pos);
-		     pos = otree_next(pos))
+		OTREE_EACH (pos, &g->pending)
 			stream_tell_pending(to, base, g, otree_item(&stream_item_type, pos));
 	}
 }

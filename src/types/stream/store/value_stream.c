@@ -78,8 +78,7 @@ static uint64_t bytes(const struct shard *sh, const void *value, uint64_t sample
 		sum = (uint64_t)((double)sum / (double)seen * (double)s->nodes.count);
 	sum += arena_usable(sh, s) + otree_bytes(&s->nodes, &stream_item_type) +
 	       otree_bytes(&s->groups, &stream_group_type);
-	for (struct otree_pos pos = otree_first(&s->groups); !otree_is_end(pos);
-	     pos = otree_next(pos))
+	OTREE_EACH (pos, &s->groups)
 		sum += stream_group_bytes(sh, stream_group_at(pos));
 	return sum + (s->idmp != NULL ? value_ops_stream_idmp.bytes(sh, s->idmp, samples) : 0);
 }
@@ -90,8 +89,7 @@ static void copy_nodes(struct shard *sh, struct stream *to, const struct stream 
 {
 	uint64_t n = 0;
 	struct stream_item *items = mem_alloc((from->nodes.count + 1) * sizeof(*items));
-	for (struct otree_pos pos = otree_first(&from->nodes); !otree_is_end(pos);
-	     pos = otree_next(pos)) {
+	OTREE_EACH (pos, &from->nodes) {
 		const struct stream_item *item = otree_item(&stream_item_type, pos);
 		const struct stream_node *node = item->ptr;
 		size_t size = sizeof(*node) + node->bytes;
@@ -106,8 +104,7 @@ static void copy_groups(struct shard *sh, struct stream *to, const struct stream
 {
 	uint64_t n = 0;
 	struct stream_group **groups = mem_alloc((from->groups.count + 1) * sizeof(*groups));
-	for (struct otree_pos pos = otree_first(&from->groups); !otree_is_end(pos);
-	     pos = otree_next(pos))
+	OTREE_EACH (pos, &from->groups)
 		groups[n++] = stream_group_copy(sh, stream_group_at(pos));
 	otree_build(sh, &to->groups, &stream_group_type, groups, n);
 	mem_free(groups);
@@ -169,8 +166,7 @@ static void digest(const void *value, uint8_t sum[VALUE_DIGEST_BYTES])
 	value_digest_next(sum, facts, sizeof(facts), NULL, 0);
 	if (s->idmp != NULL)
 		digest_idmp(s, sum);
-	for (struct otree_pos pos = otree_first(&s->groups); !otree_is_end(pos);
-	     pos = otree_next(pos))
+	OTREE_EACH (pos, &s->groups)
 		stream_group_digest(stream_group_at(pos), sum);
 }
 
@@ -352,8 +348,7 @@ static void move_consumer(struct defrag *d, void *item, void *arg)
 	struct stream_consumer **ref = item;
 	if ((*ref)->pending.count > CONSUMER_PENDING_MAX || defrag_move(d, ref) == NULL)
 		return;
-	for (struct otree_pos pos = otree_first(&(*ref)->pending); !otree_is_end(pos);
-	     pos = otree_next(pos)) {
+	OTREE_EACH (pos, &(*ref)->pending) {
 		const struct stream_item *it = otree_item(&stream_item_type, pos);
 		defrag_set(d, &((struct stream_pending *)it->ptr)->consumer, *ref);
 	}

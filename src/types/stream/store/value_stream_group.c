@@ -16,13 +16,6 @@
 
 enum { PENDING_BYTES_MAX = 32 }; /* of a block for one */
 
-#define FOR_EACH_CONSUMER(pos, g) \
-	for (struct otree_pos pos = otree_first(&(g)->consumers); !otree_is_end(pos); \
-	     pos = otree_next(pos))
-
-#define FOR_EACH_PENDING(pos, t) \
-	for (struct otree_pos pos = otree_first(t); !otree_is_end(pos); pos = otree_next(pos))
-
 static struct stream_item *item_at(struct otree_pos pos)
 {
 	return otree_item(&stream_item_type, pos);
@@ -80,8 +73,7 @@ uint64_t stream_group_bytes(const struct shard *sh, const struct stream_group *g
 		       otree_bytes(&g->consumers, &stream_consumer_type) +
 		       otree_bytes(&g->deliveries, &stream_delivery_type) +
 		       g->pending.count * PENDING_BYTES_MAX;
-	FOR_EACH_CONSUMER(pos, g)
-	{
+	OTREE_EACH (pos, &g->consumers) {
 		const struct stream_consumer *c = stream_consumer_at(pos);
 		sum += arena_usable(sh, c) + otree_bytes(&c->pending, &stream_item_type);
 	}
@@ -96,8 +88,7 @@ static struct stream_consumer *consumer_copy(struct shard *sh, const struct stre
 	uint64_t n = 0;
 	memcpy(to, from, sizeof(*to) + from->name_len);
 	otree_init(&to->pending);
-	FOR_EACH_PENDING(pos, &from->pending)
-	{
+	OTREE_EACH (pos, &from->pending) {
 		const struct stream_item *item = item_at(pos);
 		const struct stream_pending *old = item->ptr;
 		struct stream_pending *p = stream_pending_create(sh, old->time_ms, old->count);
@@ -121,8 +112,7 @@ struct stream_group *stream_group_copy(struct shard *sh, const struct stream_gro
 	otree_init(&to->pending);
 	otree_init(&to->consumers);
 	otree_init(&to->deliveries);
-	FOR_EACH_CONSUMER(pos, from)
-	{
+	OTREE_EACH (pos, &from->consumers) {
 		consumers[n] = consumer_copy(sh, stream_consumer_at(pos), items + pending);
 		pending += consumers[n++]->pending.count;
 	}
@@ -141,14 +131,12 @@ void stream_group_digest(const struct stream_group *g, uint8_t sum[VALUE_DIGEST_
 	const uint64_t facts[] = { g->last.ms, g->last.seq, (uint64_t)g->entries_read,
 				   g->pending.count, g->consumers.count };
 	value_digest_next(sum, g->name, g->name_len, facts, sizeof(facts));
-	FOR_EACH_CONSUMER(pos, g)
-	{
+	OTREE_EACH (pos, &g->consumers) {
 		const struct stream_consumer *c = stream_consumer_at(pos);
 		const int64_t times[] = { c->seen_ms, c->active_ms };
 		value_digest_next(sum, c->name, c->name_len, times, sizeof(times));
 	}
-	FOR_EACH_PENDING(pos, &g->pending)
-	{
+	OTREE_EACH (pos, &g->pending) {
 		const struct stream_item *item = item_at(pos);
 		const struct stream_pending *p = item->ptr;
 		const uint64_t delivery[] = { item->id.ms, item->id.seq, p->time_ms, p->count };

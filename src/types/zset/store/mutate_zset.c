@@ -490,8 +490,7 @@ static void update_dict(struct shard *sh, struct zset *z, const struct otree *re
 		dict_init_new(sh, &z->members);
 		dict_reserve(sh, &z->members, z->order.count);
 	}
-	for (struct otree_pos pos = otree_first(is_rebuilt ? &z->order : removed);
-	     !otree_is_end(pos); pos = otree_next(pos)) {
+	OTREE_EACH (pos, is_rebuilt ? &z->order : removed) {
 		struct zset_member *m =
 			((const struct zset_item *)otree_item(&zset_order_type, pos))->member;
 		const uint64_t hash = hash_bytes(m->bytes, m->len);

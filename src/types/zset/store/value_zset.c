@@ -130,8 +130,7 @@ static void *copy_table(struct shard *sh, const void *table, bool has_dots)
 	const struct zset *z = table;
 	uint64_t n = 0;
 	struct zset_element *elements = mem_alloc(z->order.count * sizeof(*elements));
-	for (struct otree_pos pos = otree_first(&z->order); !otree_is_end(pos);
-	     pos = otree_next(pos))
+	OTREE_EACH (pos, &z->order)
 		elements[n++] = zset_member_element(member_at(pos));
 	struct zset *copy = zset_tree_build(sh, elements, n, z, has_dots);
 	mem_free(elements);
@@ -147,8 +146,7 @@ static void *tree_copy(struct shard *sh, const void *value)
 static void tree_digest(const void *value, uint8_t sum[VALUE_DIGEST_BYTES])
 {
 	const struct zset *z = value;
-	for (struct otree_pos pos = otree_first(&z->order); !otree_is_end(pos);
-	     pos = otree_next(pos)) {
+	OTREE_EACH (pos, &z->order) {
 		const struct zset_element element = zset_member_element(member_at(pos));
 		digest_element(&element, sum);
 	}
@@ -157,8 +155,7 @@ static void tree_digest(const void *value, uint8_t sum[VALUE_DIGEST_BYTES])
 static void tree_emit(struct shard *sh, const struct effect *base, const void *value)
 {
 	const struct zset *z = value;
-	for (struct otree_pos pos = otree_first(&z->order); !otree_is_end(pos);
-	     pos = otree_next(pos)) {
+	OTREE_EACH (pos, &z->order) {
 		const struct zset_element element = zset_member_element(member_at(pos));
 		emit_element(sh, base, &element);
 	}
@@ -196,8 +193,7 @@ static bool is_member(void *item, void *arg)
 
 static bool all_are_in_dict(const struct zset *z)
 {
-	for (struct otree_pos pos = otree_first(&z->order); !otree_is_end(pos);
-	     pos = otree_next(pos)) {
+	OTREE_EACH (pos, &z->order) {
 		const struct zset_member *m = member_at(pos);
 		if (zset_find_member(z, m->bytes, m->len) != m)
 			return false;
