@@ -13,7 +13,7 @@
 #define DOUBLE_INT_MAX 4611686018427387904.0
 
 /* Parses "0" or digits without a leading zero. */
-static bool parse_digits(const char *s, size_t n, uint64_t *out)
+bool num_parse_u64(const char *s, size_t n, uint64_t *out)
 {
 	uint64_t v = 0;
 
@@ -35,7 +35,7 @@ bool num_parse_i64(const char *s, size_t n, int64_t *out)
 	bool is_negative = n > 0 && s[0] == '-';
 	uint64_t magnitude;
 
-	if (!parse_digits(s + is_negative, n - is_negative, &magnitude))
+	if (!num_parse_u64(s + is_negative, n - is_negative, &magnitude))
 		return false;
 	if (is_negative) {
 		if (magnitude == 0 || magnitude > (uint64_t)INT64_MAX + 1)
@@ -47,11 +47,6 @@ bool num_parse_i64(const char *s, size_t n, int64_t *out)
 		*out = (int64_t)magnitude;
 	}
 	return true;
-}
-
-bool num_parse_u64(const char *s, size_t n, uint64_t *out)
-{
-	return parse_digits(s, n, out);
 }
 
 size_t num_format_i64(char dst[NUM_I64_MAX], int64_t v)

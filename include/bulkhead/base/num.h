@@ -80,4 +80,10 @@ static inline uint64_t num_max(uint64_t a, uint64_t b)
 	return a > b ? a : b;
 }
 
+/* By how much `a` exceeds `b`, or 0. */
+static inline uint64_t num_excess(uint64_t a, uint64_t b)
+{
+	return a > b ? a - b : 0;
+}
+
 #endif

@@ -3,6 +3,7 @@
 #include <sys/param.h>
 
 #include "bulkhead/base/mem.h"
+#include "bulkhead/base/num.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/base/spill.h"
 #include "bulkhead/store/arena.h"
@@ -18,11 +19,6 @@ enum {
 	ENFORCED_BYTES_MIN = 4 << 20,
 	ENFORCED_STEP_BYTES = 64 << 10,
 };
-
-static uint64_t excess(uint64_t bytes, uint64_t over)
-{
-	return bytes > over ? bytes - over : 0;
-}
 
 uint64_t memory_data_bytes(const struct shard *sh)
 {
@@ -51,10 +47,10 @@ static uint64_t bytes_outside_arena(const struct shard *sh)
 	const struct buf *frame = &sh->journal.frame;
 	uint64_t undo = sh->tx.undo_len;
 	if (undo > TX_UNDO_KEEP_BYTES)
-		undo -= excess(undo_spill_bytes(sh), TX_UNDO_KEEP_BYTES);
+		undo -= num_excess(undo_spill_bytes(sh), TX_UNDO_KEEP_BYTES);
 	if (frame->cap > SPILL_BYTES_MIN && spill_has(frame->data))
-		return excess(mem_used(), sh->account.heap_bytes) + undo;
-	return excess(mem_used() - frame->cap, sh->account.heap_bytes) + frame->len +
+		return num_excess(mem_used(), sh->account.heap_bytes) + undo;
+	return num_excess(mem_used() - frame->cap, sh->account.heap_bytes) + frame->len +
 	       MIN(frame->len, (size_t)JOURNAL_COPY_BYTES_MAX) + undo;
 }
 
@@ -66,7 +62,7 @@ uint64_t memory_taken_bytes(const struct shard *sh)
 uint64_t memory_room(const struct shard *sh)
 {
 	return sh->node_ceiling == 0 ? UINT64_MAX
-				     : excess(sh->node_ceiling, memory_taken_bytes(sh));
+				     : num_excess(sh->node_ceiling, memory_taken_bytes(sh));
 }
 
 /* Returns true if `spare` bytes are enough for a claim's margin and for the other processes. The
@@ -81,8 +77,8 @@ static bool claim(struct shard *sh, uint64_t bytes, uint64_t arena_bytes, uint64
 	if (others <= spare && margin <= spare - others) {
 		spare -= others + margin;
 		/* The arena may have returned pages since; counting them is slow. */
-		if (excess(a->held_bytes, used) <= spare ||
-		    excess(arena_held_bytes(sh) - arena_slack_bytes(sh), used) <= spare)
+		if (num_excess(a->held_bytes, used) <= spare ||
+		    num_excess(arena_held_bytes(sh) - arena_slack_bytes(sh), used) <= spare)
 			return true;
 	}
 	a->claimed_bytes = before;
@@ -102,7 +98,8 @@ static bool reserve(struct shard *sh, unsigned percent, uint64_t bytes, uint64_t
 			 a->node_bytes / 100 * (percent - NODE_FULL_PERCENT);
 	if (taken > limit || bytes > limit - taken)
 		return false;
-	uint64_t all = bytes + outside + excess(memory_data_bytes(sh), sh->page->usage.data_bytes);
+	uint64_t all =
+		bytes + outside + num_excess(memory_data_bytes(sh), sh->page->usage.data_bytes);
 	const bool is_below_ceiling = taken + bytes <= sh->node_ceiling;
 	if (!a->claim || (all < CLAIM_BYTES_MIN && is_below_ceiling))
 		return is_below_ceiling;

@@ -12,6 +12,7 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/list.h"
 #include "bulkhead/base/mem.h"
+#include "bulkhead/base/num.h"
 #include "bulkhead/command/transaction.h"
 #include "bulkhead/ipc/searchpage.h"
 #include "bulkhead/log/buffer.h"
@@ -26,11 +27,6 @@ enum {
 	IDLE_CHECK_MS = 1000, /* more is returned if no request has needed it for so long */
 	TRIM_SHARE = 16,      /* above 1/n of the room it is returned before the next request */
 };
-
-static uint64_t excess(uint64_t bytes, uint64_t over)
-{
-	return bytes > over ? bytes - over : 0;
-}
 
 static uint64_t count_arena(struct worker *w)
 {
@@ -78,7 +74,7 @@ uint64_t claim_take_released(struct worker *w)
 	uint64_t arenas = 0;
 	for (unsigned s = 0; s < w->shards; s++)
 		arenas += s == w->index ? 0 : w->peers[s].page->claim.arena_bytes;
-	const uint64_t released = excess(w->claim.others_arena_bytes, arenas);
+	const uint64_t released = num_excess(w->claim.others_arena_bytes, arenas);
 	w->shard.node_ceiling += released;
 	memory_spend(&w->shard, w->claim.released_bytes);
 	w->claim.released_bytes = released;
@@ -90,7 +86,7 @@ static uint64_t of_own_arena(const struct worker *w)
 {
 	const struct shard_claim *own = &w->page->claim;
 	uint64_t used = arena_used_bytes(&w->shard), sampled = own->sampled_arena_bytes;
-	return excess(own->arena_bytes, used > sampled ? used : sampled);
+	return num_excess(own->arena_bytes, used > sampled ? used : sampled);
 }
 
 static uint64_t long_frame_bytes(const struct worker *w)
@@ -98,7 +94,7 @@ static uint64_t long_frame_bytes(const struct worker *w)
 	const struct log_words *log = &w->page->log;
 	return !w->log || w->freed_long_frame >= log->long_end
 		       ? 0
-		       : excess(log->long_end, log->long_begin);
+		       : num_excess(log->long_end, log->long_begin);
 }
 
 /* Returns the memory of a committed WAL frame that is too long for the ring. It outlives its
@@ -113,24 +109,24 @@ static uint64_t of_long_frame(const struct worker *w)
 static uint64_t of_wal(const struct worker *w)
 {
 	const struct log_words *log = &w->page->log;
-	return w->log ? excess(log->end, log->written + long_frame_bytes(w)) : 0;
+	return w->log ? num_excess(log->end, log->written + long_frame_bytes(w)) : 0;
 }
 
 static uint64_t of_feed(const struct worker *w)
 {
-	return excess(w->page->feed.tail.end, w->page->feed.begin);
+	return num_excess(w->page->feed.tail.end, w->page->feed.begin);
 }
 
 /* Returns the growth of the shardpage since the measurement. */
 static uint64_t of_page(const struct worker *w)
 {
-	return of_long_frame(w) + excess(of_wal(w) + of_feed(w), w->claim.buffer_bytes);
+	return of_long_frame(w) + num_excess(of_wal(w) + of_feed(w), w->claim.buffer_bytes);
 }
 
 static uint64_t growth(const struct worker *w)
 {
 	const struct shard_claim *own = &w->page->claim;
-	return excess(own->arena_bytes, own->sampled_arena_bytes) + of_page(w) +
+	return num_excess(own->arena_bytes, own->sampled_arena_bytes) + of_page(w) +
 	       MAX(w->shard.account.claimed_bytes, w->claim.kept_bytes);
 }
 
@@ -150,15 +146,15 @@ static void book(struct worker *w)
 /* Returns how much of the room at the measurement is gone, apart from memory_taken_bytes(). */
 static uint64_t taken_elsewhere(const struct worker *w)
 {
-	return excess(ledger_others(&w->claim.ledger), w->claim.others_bytes) + of_own_arena(w) +
-	       of_page(w);
+	return num_excess(ledger_others(&w->claim.ledger), w->claim.others_bytes) +
+	       of_own_arena(w) + of_page(w);
 }
 
 /* Lowers node_ceiling until `shared_bytes` of the room need a claim. */
 static void share_room(struct shard *sh, uint64_t shared_bytes)
 {
 	const uint64_t before = sh->node_ceiling;
-	memory_spend(sh, excess(shared_bytes, sh->account.shared_bytes));
+	memory_spend(sh, num_excess(shared_bytes, sh->account.shared_bytes));
 	sh->account.shared_bytes += before - sh->node_ceiling;
 }
 
@@ -213,17 +209,17 @@ int64_t claim_correction(const struct worker *w)
 		return 0;
 	const uint64_t measured = ledger_measured(&c->ledger),
 		       booked = c->measured_bytes + growth(w);
-	const uint64_t taken = excess(own->arena_bytes, own->sampled_arena_bytes) +
-			       excess(mem_used(), w->shard.account.heap_bytes);
-	return (int64_t)MIN(excess(booked, measured), taken) -
-	       (int64_t)MIN(excess(measured, booked), c->returned_bytes);
+	const uint64_t taken = num_excess(own->arena_bytes, own->sampled_arena_bytes) +
+			       num_excess(mem_used(), w->shard.account.heap_bytes);
+	return (int64_t)MIN(num_excess(booked, measured), taken) -
+	       (int64_t)MIN(num_excess(measured, booked), c->returned_bytes);
 }
 
 void claim_restart(struct worker *w, int64_t correction, uint64_t held_bytes, uint64_t shared_bytes)
 {
 	const uint64_t measured = ledger_measured(&w->claim.ledger);
 	/* A request that has just been loaded is not in the measurement yet. */
-	uint64_t heap_bytes = excess(mem_used(), w->copies.cap + w->body.capacity);
+	uint64_t heap_bytes = num_excess(mem_used(), w->copies.cap + w->body.capacity);
 	w->shard.account = (struct memory_account){ .heap_bytes = heap_bytes,
 						    .held_bytes = held_bytes,
 						    .shared_bytes = shared_bytes,
@@ -236,7 +232,7 @@ void claim_restart(struct worker *w, int64_t correction, uint64_t held_bytes, ui
 	w->claim.missed_bytes = (uint64_t)MAX(correction, 0);
 	if (w->budget_sample >= w->claim.unsure_sample)
 		w->claim.returned_bytes = 0;
-	w->claim.others_bytes = excess(w->clock->memory.used, measured);
+	w->claim.others_bytes = num_excess(w->clock->memory.used, measured);
 	w->claim.buffer_bytes = of_wal(w) + of_feed(w);
 	shard_usage_set(&w->page->claim.sampled_arena_bytes, count_arena(w));
 	book(w);
@@ -253,7 +249,7 @@ static void trim(struct worker *w, uint64_t freed_bytes)
 static void divide_room(struct shard *sh)
 {
 	uint64_t limit = sh->node_ceiling + sh->account.shared_bytes;
-	uint64_t shared = excess(limit, memory_taken_bytes(sh)) / 2;
+	uint64_t shared = num_excess(limit, memory_taken_bytes(sh)) / 2;
 	if (shared >= sh->account.shared_bytes)
 		return;
 	sh->node_ceiling = limit - shared;
@@ -263,7 +259,7 @@ static void divide_room(struct shard *sh)
 void claim_release(struct worker *w)
 {
 	struct memory_account *a = &w->shard.account;
-	uint64_t used = mem_used(), freed = excess(mem_peak(), used);
+	uint64_t used = mem_used(), freed = num_excess(mem_peak(), used);
 	if (freed >= TRIM_BYTES && freed > memory_room(&w->shard) / TRIM_SHARE)
 		trim(w, freed);
 	w->claim.unsure_sample = w->clock->memory.begun;
@@ -274,7 +270,7 @@ void claim_release(struct worker *w)
 	usage_publish(w);     /* the data that the claim has covered */
 	/* What stays in the heap is claimed until it is measured: watched keys for example, and
 	 * freed memory that was not returned. */
-	w->claim.kept_bytes = excess(mem_peak(), a->heap_bytes);
+	w->claim.kept_bytes = num_excess(mem_peak(), a->heap_bytes);
 	book(w);
 	share_room(&w->shard, taken_elsewhere(w));
 }
@@ -292,7 +288,7 @@ void claim_tick(struct worker *w)
 {
 	if (w->shard.account.claimed_bytes != 0)
 		claim_release(w); /* of work that is no request, such as a peer's write */
-	uint64_t freed = excess(mem_peak(), mem_used());
+	uint64_t freed = num_excess(mem_peak(), mem_used());
 	uint64_t spare = w->shard.rest.spare_bytes_max;
 	if (is_heap_idle(w) || (freed >= TRIM_BYTES && freed > spare))
 		trim(w, freed);

@@ -6,6 +6,7 @@
 #include "memory/usage.h"
 
 #include "bulkhead/base/clock.h"
+#include "bulkhead/base/num.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/searchpage.h"
 #include "bulkhead/store/arena.h"
@@ -20,11 +21,6 @@ enum { SPARE_STEP_BYTES = 4096 }; /* so that the published word seldom changes *
 enum { ROOMY_BYTES = 1 << 30, ROOMY_TRACKED_KEYS = 100000 };
 enum { ROOMY_REFRESH_BYTES = 256 << 10, ROOMY_REFRESH_MS = 10 };
 
-static uint64_t remainder_of(uint64_t limit, uint64_t used)
-{
-	return limit > used ? limit - used : 0;
-}
-
 static bool shares_node_memory(const struct worker *w)
 {
 	return w->shard.node_limit != 0 && w->shard.policy != EVICT_NONE;
@@ -34,7 +30,7 @@ static uint64_t spare_bytes(struct worker *w)
 {
 	if (!shares_node_memory(w))
 		return 0;
-	uint64_t bytes = remainder_of(w->usage.held_bytes, defragger_least_footprint(w));
+	uint64_t bytes = num_excess(w->usage.held_bytes, defragger_least_footprint(w));
 	return bytes - bytes % SPARE_STEP_BYTES;
 }
 
@@ -67,7 +63,7 @@ void usage_publish(struct worker *w)
 	bool can_evict = log_words_refusal(&w->page->log) == 0;
 	shard_usage_set(&own->evictable_keys, can_evict ? evict_candidate_count(sh) : 0);
 	shard_usage_set(&own->tracked_keys, w->page->tracked_keys);
-	shard_usage_set(&own->grown_bytes, remainder_of(data, w->usage.held_bytes));
+	shard_usage_set(&own->grown_bytes, num_excess(data, w->usage.held_bytes));
 	shard_usage_set(&own->sample, w->budget_sample);
 }
 
@@ -77,7 +73,7 @@ static void limit_tracked_keys(struct worker *w, uint64_t others)
 	BH_ASSERT(w->shards > 0);
 	uint64_t limit = (uint64_t)w->settings.tracking_table_max_keys;
 	uint64_t share = limit / w->shards + (w->index < limit % w->shards);
-	uint64_t left = remainder_of(limit, others);
+	uint64_t left = num_excess(limit, others);
 	w->shard.tracked_keys_max = left > share ? left : share;
 	w->shard.limits_tracked_keys = limit != 0;
 }
@@ -106,7 +102,7 @@ void usage_refresh(struct worker *w)
 	u->staged_bytes = staged;
 	u->shortage_bytes = 0;
 	if (shares_node_memory(w))
-		u->shortage_bytes = remainder_of(grown + w->page->usage.grown_bytes, u->room_bytes);
+		u->shortage_bytes = num_excess(grown + w->page->usage.grown_bytes, u->room_bytes);
 	u->is_current = true;
 	u->data_bytes = memory_data_bytes(sh);
 	data += searchpage_charge(w->search_page, u->data_bytes + data);
@@ -119,14 +115,14 @@ void usage_refresh(struct worker *w)
 	if (limit != 0 && staged <= UINT64_MAX - limit)
 		limit = u->maxmemory += staged;
 	/* A limit is at least 1, because 0 means that there is none. */
-	sh->maxmemory = limit == 0 ? 0 : remainder_of(limit - 1, data) + 1;
+	sh->maxmemory = limit == 0 ? 0 : num_excess(limit - 1, data) + 1;
 	if (u->room_bytes != 0)
-		sh->node_limit = u->held_bytes + remainder_of(u->room_bytes, grown) + 1;
+		sh->node_limit = u->held_bytes + num_excess(u->room_bytes, grown) + 1;
 	limit_tracked_keys(w, tracked);
 	u->refreshed_ms = clock_mono_ms();
-	u->is_roomy = (limit == 0 || remainder_of(limit, u->node_bytes) >= ROOMY_BYTES) &&
+	u->is_roomy = (limit == 0 || num_excess(limit, u->node_bytes) >= ROOMY_BYTES) &&
 		      !w->is_tight &&
-		      (u->room_bytes == 0 || remainder_of(u->room_bytes, grown) >= ROOMY_BYTES) &&
+		      (u->room_bytes == 0 || num_excess(u->room_bytes, grown) >= ROOMY_BYTES) &&
 		      (!sh->limits_tracked_keys ||
 		       sh->tracked_keys_max >= w->page->tracked_keys + ROOMY_TRACKED_KEYS);
 }
