@@ -37,6 +37,11 @@ enum evict_policy {
 	EVICT_VOLATILE_TTL,
 };
 
+static inline bool evict_policy_is_lfu(enum evict_policy policy)
+{
+	return policy == EVICT_ALLKEYS_LFU || policy == EVICT_VOLATILE_LFU;
+}
+
 /* Least recently modified: LRU for which reads do not count. */
 static inline bool evict_policy_is_lrm(enum evict_policy policy)
 {

@@ -116,7 +116,7 @@ static bool has_supported_type(struct exec *x, const uint8_t *p, uint64_t n)
 
 static void mark_use(struct exec *x, const struct restore *r, struct entry *e)
 {
-	bool is_lfu = x->sh->policy == EVICT_ALLKEYS_LFU || x->sh->policy == EVICT_VOLATILE_LFU;
+	bool is_lfu = evict_policy_is_lfu(x->sh->policy);
 	if (is_lfu && r->freq >= 0)
 		mut_set_lfu(x->sh, e, (unsigned)r->freq);
 	else if (!is_lfu && r->idle_seconds >= 0)

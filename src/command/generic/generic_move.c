@@ -17,7 +17,7 @@ enum { COPY_SAMPLES = 5 };
 static void carry_use(struct exec *x, const struct entry *from, struct entry *to)
 {
 	enum evict_policy policy = x->sh->policy;
-	if (policy == EVICT_ALLKEYS_LFU || policy == EVICT_VOLATILE_LFU)
+	if (evict_policy_is_lfu(policy))
 		mut_set_lfu(x->sh, to, entry_lfu(x->sh, from));
 	else if (!evict_policy_is_lrm(policy))
 		mut_set_idle(x->sh, to, entry_idle_ms(x->sh, from) / 1000);

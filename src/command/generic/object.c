@@ -18,11 +18,6 @@ enum { TABLE_SHARE_BYTES = 12 };
 /* Elements of a collection that MEMORY USAGE looks at, as in Redis. */
 enum { SAMPLES_DEFAULT = 5 };
 
-static bool is_lfu(const struct exec *x)
-{
-	return x->sh->policy == EVICT_ALLKEYS_LFU || x->sh->policy == EVICT_VOLATILE_LFU;
-}
-
 /* The key at argument 2; answers nil if there is none. */
 static struct entry *subject(struct exec *x)
 {
@@ -51,7 +46,7 @@ void run_object_refcount(struct exec *x)
 void run_object_idletime(struct exec *x)
 {
 	struct entry *e = subject(x);
-	if (e && is_lfu(x))
+	if (e && evict_policy_is_lfu(x->sh->policy))
 		exec_error(x, "ERR An LFU maxmemory policy is selected, idle time not "
 			      "tracked. " POLICY_HINT);
 	else if (e)
@@ -61,7 +56,7 @@ void run_object_idletime(struct exec *x)
 void run_object_freq(struct exec *x)
 {
 	struct entry *e = subject(x);
-	if (e && !is_lfu(x))
+	if (e && !evict_policy_is_lfu(x->sh->policy))
 		exec_error(x, "ERR An LFU maxmemory policy is not selected, access frequency not "
 			      "tracked. " POLICY_HINT);
 	else if (e)

@@ -16,11 +16,6 @@ enum {
 	COPY_BUCKETS_MAX = 1024,
 };
 
-static bool is_lfu(const struct shard *sh)
-{
-	return sh->policy == EVICT_ALLKEYS_LFU || sh->policy == EVICT_VOLATILE_LFU;
-}
-
 static bool is_lru(const struct shard *sh)
 {
 	return sh->policy == EVICT_ALLKEYS_LRU || sh->policy == EVICT_VOLATILE_LRU;
@@ -32,9 +27,14 @@ static void put(const struct shard *sh, unsigned partition, unsigned db, const s
 {
 	uint32_t len;
 	const uint8_t *key = entry_key(e, &len);
-	const uint64_t value = is_lfu(sh) ? entry_lfu(sh, e) : entry_idle_seconds(e, sh->now_ms);
-	if (len <= ACCESS_KEY_MAX && (is_lfu(sh) || is_lru(sh)))
-		access_put(out, &(struct access){ partition, db, is_lfu(sh), value, { key, len } });
+	const uint64_t value = evict_policy_is_lfu(sh->policy) ? entry_lfu(sh, e)
+							       : entry_idle_seconds(e, sh->now_ms);
+	if (len <= ACCESS_KEY_MAX && (evict_policy_is_lfu(sh->policy) || is_lru(sh)))
+		access_put(out, &(struct access){ partition,
+						  db,
+						  evict_policy_is_lfu(sh->policy),
+						  value,
+						  { key, len } });
 }
 
 void accesses_note(struct replica *r, unsigned db, const struct key *k, const struct entry *e)
@@ -63,7 +63,7 @@ static void merge_one(struct shard *sh, struct entry *e, const struct access *a,
 {
 	if (is_lru(sh) && !(is_copy && a->is_lfu))
 		mut_set_idle(sh, e, is_copy ? a->value : 0);
-	if (!is_lfu(sh) || !a->is_lfu)
+	if (!evict_policy_is_lfu(sh->policy) || !a->is_lfu)
 		return;
 	unsigned own = is_copy ? 0 : entry_lfu(sh, e);
 	mut_set_lfu(sh, e, own > a->value ? own : (unsigned)a->value);

@@ -160,7 +160,8 @@ bool compress_is_hot(const struct compress_pass *p, const struct entry *e)
 	const bool was_written = sh->now_ms < tx_stamp_ms(e->stamp) + idle_ms;
 	if (!p->is_urgent)
 		return access_is_recent(sh, e, sh->compression.idle_s) ||
-		       (was_written && is_lfu(sh) && tx_stamp_ms(e->stamp) <= sh->now_ms);
+		       (was_written && evict_policy_is_lfu(sh->policy) &&
+			tx_stamp_ms(e->stamp) <= sh->now_ms);
 	return p->hot_bytes < compress_hot_allowance(sh) && !was_written &&
 	       access_is_recent(sh, e, sh->compression.idle_s);
 }

@@ -59,9 +59,4 @@ uint64_t keyspace_count_unfenced(const struct shard *sh, unsigned db, enum keysp
 uint64_t keyspace_sweep(const struct shard *sh, unsigned db, enum keyspace_table table,
 			uint64_t cursor, void (*visit)(void *item, void *arg), void *arg);
 
-static inline bool is_lfu(const struct shard *sh)
-{
-	return sh->policy == EVICT_ALLKEYS_LFU || sh->policy == EVICT_VOLATILE_LFU;
-}
-
 #endif

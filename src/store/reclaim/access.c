@@ -61,7 +61,7 @@ static unsigned lfu_raised(struct shard *sh, unsigned counter)
 
 void access_word(struct shard *sh, const uint8_t *old, uint8_t out[3])
 {
-	if (!is_lfu(sh))
+	if (!evict_policy_is_lfu(sh->policy))
 		store_lru(out, lru_clock(sh));
 	else if (old == NULL)
 		store_lfu(out, lfu_clock(sh), LFU_INIT);
@@ -72,7 +72,7 @@ void access_word(struct shard *sh, const uint8_t *old, uint8_t out[3])
 /* LFU knows only the minute. A key that was never read has its first counter. */
 bool access_is_recent(const struct shard *sh, const struct entry *e, uint32_t seconds)
 {
-	if (!is_lfu(sh))
+	if (!evict_policy_is_lfu(sh->policy))
 		return entry_idle_seconds(e, sh->now_ms) < seconds;
 	const uint16_t minutes = (uint16_t)(lfu_clock(sh) - (e->lru[0] | e->lru[1] << 8));
 	return seconds > 0 && e->lru[2] > LFU_INIT + 1 && minutes <= seconds / 60 + 1;

@@ -83,7 +83,7 @@ static bool evict_random(struct shard *sh)
 
 static uint64_t rank_of(const struct shard *sh, const struct entry *e)
 {
-	if (is_lfu(sh))
+	if (evict_policy_is_lfu(sh->policy))
 		return entry_lfu(sh, e);
 	if (sh->policy == EVICT_VOLATILE_TTL)
 		return entry_expire(e);
@@ -193,7 +193,7 @@ bool evict_rank_is_close(const struct shard *sh, uint64_t rank, uint64_t best)
 	if (rank <= best)
 		return true;
 	uint64_t distance_ms = best > sh->now_ms ? best - sh->now_ms : sh->now_ms - best;
-	return !is_lfu(sh) && rank - best <= distance_ms / RANK_TOLERANCE;
+	return !evict_policy_is_lfu(sh->policy) && rank - best <= distance_ms / RANK_TOLERANCE;
 }
 
 bool evict_one(struct shard *sh)
