@@ -183,6 +183,14 @@ struct exec {
 	uint8_t reach; /* enum script_reach; set by EVAL and EVALSHA */
 };
 
+/* Returns NULL for a shard that takes no part in the command. */
+static inline const struct shard *exec_participant(const struct exec *x, unsigned shard)
+{
+	if (shard == x->sh->index)
+		return x->sh;
+	return x->home && (x->home->shards >> shard & 1) ? &x->home->peers[shard] : NULL;
+}
+
 /* Before other shards' data is read: nothing is put off any more. If that fails, x is aborted. */
 void exec_run_put_off(struct exec *x);
 static inline void exec_catch_up(struct exec *x)

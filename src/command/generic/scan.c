@@ -120,14 +120,6 @@ static bool may_step(const struct scan *s, uint64_t cursor)
 	return scan_cursor_encode(cursor) >> MARK_SHIFT != 0;
 }
 
-/* NULL: the shard is not a participant. */
-static const struct shard *readable_shard(const struct exec *x, unsigned index)
-{
-	if (index == x->sh->index)
-		return x->sh;
-	return x->home && (x->home->shards >> index & 1) ? &x->home->peers[index] : NULL;
-}
-
 static uint64_t shard_begin(const struct exec *x, unsigned index)
 {
 	return (uint64_t)partition_first(index, x->shards) << DICT_CURSOR_BITS;
@@ -142,7 +134,7 @@ static uint64_t walk(struct scan *s, uint64_t cursor)
 		cursor = shard_begin(x, x->sh->index); /* the proxy has skipped empty shards */
 	while (cursor >> DICT_CURSOR_BITS < BH_PARTITIONS && !x->is_error && may_step(s, cursor)) {
 		unsigned index = partition_shard((unsigned)(cursor >> DICT_CURSOR_BITS), x->shards);
-		const struct shard *sh = readable_shard(x, index);
+		const struct shard *sh = exec_participant(x, index);
 		if (!sh) {
 			x->needs_all = true;
 			break;

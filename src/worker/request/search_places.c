@@ -119,18 +119,10 @@ static struct searched_index *indexes_end(void)
 	return check.indexes + check.index_count;
 }
 
-/* Returns NULL for a shard that takes no part. */
-static const struct shard *participant(const struct exec *x, unsigned shard)
-{
-	if (shard == x->sh->index)
-		return x->sh;
-	return x->home && (x->home->shards >> shard & 1) ? &x->home->peers[shard] : NULL;
-}
-
 static void read_stamps(const struct exec *x, uint64_t stamps[BH_SHARDS_MAX])
 {
 	for (unsigned i = 0; i < x->shards; i++) {
-		const struct shard *sh = participant(x, i);
+		const struct shard *sh = exec_participant(x, i);
 		stamps[i] = sh ? sh->page->hlc : 0;
 	}
 }
@@ -154,7 +146,7 @@ static bool is_first_record(const struct overlay_log *log, const struct key *k, 
 
 static const struct entry *find(const struct exec *x, const struct key *k)
 {
-	const struct shard *sh = participant(x, partition_shard(k->partition, x->shards));
+	const struct shard *sh = exec_participant(x, partition_shard(k->partition, x->shards));
 	const struct entry *e = sh ? keyspace_find(sh, 0, k) : NULL;
 	return e && !entry_is_expired(e, shard_expiry_ms(x->sh)) ? e : NULL;
 }
@@ -386,7 +378,7 @@ static void copy_index(const struct exec *x, struct searched_index *ix)
 		const unsigned partition = (unsigned)(c.cursor >> CURSOR_PARTITION_SHIFT);
 		if (partition >= BH_PARTITIONS)
 			return;
-		const struct shard *sh = participant(x, partition_shard(partition, x->shards));
+		const struct shard *sh = exec_participant(x, partition_shard(partition, x->shards));
 		c.work = STEP_WORK;
 		if (sh)
 			changes_census_step(&c, sh, x->shards);
@@ -659,7 +651,7 @@ static void open_snapshot(struct exec *x, const struct plans *plans)
 	y.argc = sizeof(argv) / sizeof(argv[0]);
 	y.reply = scratch_buffer(&memory);
 	for (unsigned i = 0; i < x->shards && !y.is_aborted; i++) {
-		if (participant(x, i))
+		if (exec_participant(x, i))
 			command_run_unobserved(x, &y, i);
 	}
 	if (y.is_aborted)
