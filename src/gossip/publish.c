@@ -1,4 +1,5 @@
 /* The writer of the gossip page (mesh/page.h). */
+#include "bulkhead/base/atomic.h"
 #include "bulkhead/ipc/doorbell.h"
 #include "bulkhead/mesh/barrier.h"
 #include "bulkhead/mesh/busy.h"
@@ -168,13 +169,6 @@ struct mesh_commit published_commit(const struct gossip *g)
 	return commit;
 }
 
-/* Only a changed word is stored, so that the line stays in the readers' caches. */
-static void update(_Atomic uint64_t *word, uint64_t value)
-{
-	if (atomic_load_explicit(word, memory_order_relaxed) != value)
-		atomic_store_explicit(word, value, memory_order_release);
-}
-
 void publish_commit(struct gossip *g)
 {
 	const struct mesh_commit *commit = mesh_commit(g->mesh);
@@ -184,16 +178,16 @@ void publish_commit(struct gossip *g)
 	/* Peers may elect as soon as this step's output has told them that the lease has ended. */
 	if (mesh_lease_us(g->mesh) / 1000 < g->page->lease_ms)
 		atomic_store(&g->page->lease_ms, mesh_lease_us(g->mesh) / 1000);
-	update(&words->leadership, commit->leadership);
+	store_if_changed(&words->leadership, commit->leadership);
 	for (unsigned i = 0; i < g->shards; i++)
-		update(&words->position[i], commit->position[i]);
-	update(&words->progress_us, commit->progress_us);
-	update(&words->is_recovery_saved, commit->is_recovery_saved);
+		store_if_changed(&words->position[i], commit->position[i]);
+	store_if_changed(&words->progress_us, commit->progress_us);
+	store_if_changed(&words->is_recovery_saved, commit->is_recovery_saved);
 }
 
 void publish_needs_workers(struct gossip *g)
 {
-	update(&g->page->needs_workers, mesh_needs_workers(g->mesh));
+	store_if_changed(&g->page->needs_workers, mesh_needs_workers(g->mesh));
 }
 
 /* The proxies may be holding writes for it. */
@@ -220,5 +214,5 @@ void publish_status(struct gossip *g)
 			&status->good_peers);
 	mesh_status(g->mesh, &status->mesh);
 	flip(&g->page->status_version);
-	update(&g->page->link_bytes, mesh_link_bytes(g->mesh));
+	store_if_changed(&g->page->link_bytes, mesh_link_bytes(g->mesh));
 }

@@ -12,7 +12,7 @@ void unsynced_maintain(struct shard *sh, bool is_wanted)
 		/* Nothing is known about earlier writes, and slots may be of another WAL. */
 		t->all = sh->page->log.end + sh->tx.is_open;
 		for (unsigned i = 0; i < UNSYNCED_SLOTS; i++)
-			shard_usage_set(&t->slot[i], 0);
+			store_if_changed(&t->slot[i], 0);
 	}
 	t->epoch = epoch;
 }

@@ -228,7 +228,7 @@ void budget_count_subscriptions(int64_t bytes)
 {
 	static uint64_t sum; /* the page may hold a predecessor's */
 	sum += (uint64_t)bytes;
-	shard_usage_set(&proxy.page->subscription_bytes, sum);
+	store_if_changed(&proxy.page->subscription_bytes, sum);
 }
 
 uint64_t budget_subscription_bytes(void)

@@ -16,4 +16,11 @@ static inline void store_release(_Atomic uint64_t *word, uint64_t value)
 	atomic_store_explicit(word, value, memory_order_release);
 }
 
+/* Stores only a changed value, so that the line stays in the readers' caches. */
+static inline void store_if_changed(_Atomic uint64_t *word, uint64_t value)
+{
+	if (atomic_load_explicit(word, memory_order_relaxed) != value)
+		store_release(word, value);
+}
+
 #endif

@@ -25,6 +25,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "bulkhead/base/atomic.h"
 #include "bulkhead/ipc/changes.h"
 #include "bulkhead/ipc/cut.h"
 #include "bulkhead/ipc/doorbell.h"
@@ -414,13 +415,6 @@ struct shard_claim {
 	_Atomic uint64_t unwritten_bytes; /* arena_unwritten_bytes() */
 	_Atomic uint64_t stuck_bytes;     /* unread replies, and gaps that no pass will close */
 };
-
-/* Stores only a changed value, so that the line stays in the readers' caches. */
-static inline void shard_usage_set(_Atomic uint64_t *word, uint64_t value)
-{
-	if (atomic_load_explicit(word, memory_order_relaxed) != value)
-		atomic_store_explicit(word, value, memory_order_release);
-}
 
 /* For so long an element is kept for a proxy that was told of it. */
 #define BH_TOLD_NS 200000000ull

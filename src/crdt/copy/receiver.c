@@ -42,7 +42,7 @@ static void set_staged_bytes(struct replica *r, unsigned partition, uint64_t byt
 	r->staged_bytes[partition] = bytes;
 	for (unsigned p = r->first; p < r->end; p++)
 		sum += r->staged_bytes[p];
-	shard_usage_set(&r->sh->page->usage.staged_bytes, sum);
+	store_if_changed(&r->sh->page->usage.staged_bytes, sum);
 }
 
 static void count_growth(struct replica *r, unsigned partition, uint64_t data_bytes_before)

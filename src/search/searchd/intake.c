@@ -114,6 +114,6 @@ void intake_publish_holds(void)
 	if (has_new || count != published_count)
 		publish_prefixes();
 	published_count = count;
-	shard_usage_set(&searchd.page->held_until_ms,
-			count > 0 ? searchd.awaited_ms + LEASE_MS : 0);
+	store_if_changed(&searchd.page->held_until_ms,
+			 count > 0 ? searchd.awaited_ms + LEASE_MS : 0);
 }

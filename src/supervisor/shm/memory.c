@@ -401,8 +401,8 @@ static void publish_ledger(struct clockpage *page, const struct figures *f, uint
 	struct node_ledger *ledger = clockpage_ledger(page);
 
 	for (unsigned i = 0; i < LEDGER_HOLDERS; i++) {
-		shard_usage_set(&ledger->measured[i],
-				f->of_holder[i] | (f->has_process[i] ? 0 : LEDGER_IS_VACANT));
+		store_if_changed(&ledger->measured[i],
+				 f->of_holder[i] | (f->has_process[i] ? 0 : LEDGER_IS_VACANT));
 		used -= f->of_holder[i];
 	}
 	ledger->rest_bytes = used;

@@ -181,7 +181,7 @@ bool budget_data_fits(struct worker *w, uint64_t limit)
 	checked = data;
 	/* After a crash the old figure stays, so that other shards do not take this one's room. */
 	if (data > w->page->usage.data_bytes)
-		shard_usage_set(&w->page->usage.data_bytes, data);
+		store_if_changed(&w->page->usage.data_bytes, data);
 	uint64_t total = data + m->shardpages + m->replies + m->requests + m->pages +
 			 m->page_tables + m->private;
 	for (unsigned s = 0; s < w->shards; s++)
@@ -194,7 +194,7 @@ void budget_check_load(struct worker *w)
 	if (budget_data_fits(w, w->go.load_limit))
 		return;
 	worker_format(w); /* the memory would outlive this process */
-	shard_usage_set(&w->page->usage.data_bytes, 0);
+	store_if_changed(&w->page->usage.data_bytes, 0);
 	fatal(EX_CONFIG,
 	      "cannot recover shard %u: the data does not fit into the %" PRIu64
 	      " MiB of this machine or cgroup; raise the limit (MemoryMax=). The files are intact",

@@ -32,7 +32,7 @@ static uint64_t count_arena(struct worker *w)
 {
 	uint64_t bytes = arena_held_bytes(&w->shard);
 	w->claim.counted_data_bytes = memory_data_bytes(&w->shard);
-	shard_usage_set(&w->page->claim.arena_bytes, bytes);
+	store_if_changed(&w->page->claim.arena_bytes, bytes);
 	return bytes;
 }
 
@@ -139,8 +139,8 @@ static void book(struct worker *w)
 	ledger_book(&c->ledger, c->booked_growth + c->missed_bytes < LEDGER_STEP_BYTES
 					? 0
 					: c->measured_bytes + c->booked_growth);
-	shard_usage_set(&w->page->claim.loan_bytes,
-			MIN(wal_bytes, wal_max) + of_feed(w) + c->copier_bytes);
+	store_if_changed(&w->page->claim.loan_bytes,
+			 MIN(wal_bytes, wal_max) + of_feed(w) + c->copier_bytes);
 }
 
 /* Returns how much of the room at the measurement is gone, apart from memory_taken_bytes(). */
@@ -234,7 +234,7 @@ void claim_restart(struct worker *w, int64_t correction, uint64_t held_bytes, ui
 		w->claim.returned_bytes = 0;
 	w->claim.others_bytes = num_excess(w->clock->memory.used, measured);
 	w->claim.buffer_bytes = of_wal(w) + of_feed(w);
-	shard_usage_set(&w->page->claim.sampled_arena_bytes, count_arena(w));
+	store_if_changed(&w->page->claim.sampled_arena_bytes, count_arena(w));
 	book(w);
 }
 
@@ -294,5 +294,5 @@ void claim_tick(struct worker *w)
 		trim(w, freed);
 	mem_afford(spare);
 	if (clock_mono_ms() - w->claim.recent_ms >= RECENT_MS)
-		shard_usage_set(&w->page->claim.recent_bytes, w->shard.reply_bytes);
+		store_if_changed(&w->page->claim.recent_bytes, w->shard.reply_bytes);
 }

@@ -506,7 +506,7 @@ void compressor_follow_load(struct worker *w)
 	    data / LOAD_STEP_BYTES == c->load_checked_bytes / LOAD_STEP_BYTES)
 		return;
 	if (data > w->page->usage.data_bytes)
-		shard_usage_set(&w->page->usage.data_bytes, data);
+		store_if_changed(&w->page->usage.data_bytes, data);
 	w->shard.compression.is_loading_short |= is_load_near_limit(w);
 	while (w->shard.compression.is_loading_short && !w->is_stopping &&
 	       (compressor_can_make_room(w) || is_busy(c) ||
@@ -516,5 +516,5 @@ void compressor_follow_load(struct worker *w)
 	}
 	c->load_checked_bytes = memory_data_bytes(&w->shard);
 	if (c->load_checked_bytes < data)
-		shard_usage_set(&w->page->usage.data_bytes, c->load_checked_bytes);
+		store_if_changed(&w->page->usage.data_bytes, c->load_checked_bytes);
 }

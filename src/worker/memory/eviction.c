@@ -257,7 +257,7 @@ void eviction_announce_shortage(struct worker *w)
 
 void eviction_publish_rank(struct worker *w)
 {
-	shard_usage_set(&w->page->usage.evict_rank, evict_rank(&w->shard));
+	store_if_changed(&w->page->usage.evict_rank, evict_rank(&w->shard));
 }
 
 enum evict_result eviction_run(struct worker *w, uint64_t budget_us)
@@ -297,7 +297,7 @@ enum evict_result eviction_run(struct worker *w, uint64_t budget_us)
 		if (own->is_freeing)
 			(void)lazyfree_step(sh, 0);
 		else if (evict_one(sh))
-			shard_usage_set(&own->evictions, own->evictions + 1);
+			store_if_changed(&own->evictions, own->evictions + 1);
 		usage_refresh(w);
 	} while (must_evict(w) && clock_mono_ns() < deadline);
 	w->evict_is_behind = must_evict(w);

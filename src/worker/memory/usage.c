@@ -42,8 +42,8 @@ void usage_publish_overhead(struct worker *w)
 	const uint64_t tables = arena_overhead_bytes(sh) - slack - gaps;
 	const uint64_t least = defragger_least_footprint(w);
 	const double kept = (double)least / (double)(arena_used_bytes(sh) + gaps + 1);
-	shard_usage_set(&w->page->claim.overhead_bytes, tables + (uint64_t)(kept * (double)slack));
-	shard_usage_set(&w->page->claim.stuck_bytes, least - memory_data_bytes(sh));
+	store_if_changed(&w->page->claim.overhead_bytes, tables + (uint64_t)(kept * (double)slack));
+	store_if_changed(&w->page->claim.stuck_bytes, least - memory_data_bytes(sh));
 }
 
 void usage_publish(struct worker *w)
@@ -51,20 +51,20 @@ void usage_publish(struct worker *w)
 	const struct shard *sh = &w->shard;
 	struct shard_usage *own = &w->page->usage;
 	uint64_t data = memory_data_bytes(sh);
-	shard_usage_set(&own->data_bytes, data);
-	shard_usage_set(&w->page->claim.unwritten_bytes, arena_unwritten_bytes(sh));
+	store_if_changed(&own->data_bytes, data);
+	store_if_changed(&w->page->claim.unwritten_bytes, arena_unwritten_bytes(sh));
 	claim_note_growth(w);
 	if (w->is_tight)
 		usage_publish_overhead(w);
-	shard_usage_set(&own->spare_bytes, spare_bytes(w));
-	shard_usage_set(&own->can_compress, compressor_can_make_room(w));
-	shard_usage_set(&own->is_freeing, lazyfree_pending(sh) != 0);
+	store_if_changed(&own->spare_bytes, spare_bytes(w));
+	store_if_changed(&own->can_compress, compressor_can_make_room(w));
+	store_if_changed(&own->is_freeing, lazyfree_pending(sh) != 0);
 	/* CLIENT PAUSE does not count: it ends for all shards at once, before idle ones notice. */
 	bool can_evict = log_words_refusal(&w->page->log) == 0;
-	shard_usage_set(&own->evictable_keys, can_evict ? evict_candidate_count(sh) : 0);
-	shard_usage_set(&own->tracked_keys, w->page->tracked_keys);
-	shard_usage_set(&own->grown_bytes, num_excess(data, w->usage.held_bytes));
-	shard_usage_set(&own->sample, w->budget_sample);
+	store_if_changed(&own->evictable_keys, can_evict ? evict_candidate_count(sh) : 0);
+	store_if_changed(&own->tracked_keys, w->page->tracked_keys);
+	store_if_changed(&own->grown_bytes, num_excess(data, w->usage.held_bytes));
+	store_if_changed(&own->sample, w->budget_sample);
 }
 
 /* When the table is full, the shards that track more than an equal share give way. */

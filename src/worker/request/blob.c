@@ -65,7 +65,7 @@ void blob_note_recent(struct worker *w, uint64_t bytes)
 		return;
 	w->claim.recent_ms = clock_mono_ms();
 	if (bytes > w->page->claim.recent_bytes)
-		shard_usage_set(&w->page->claim.recent_bytes, bytes);
+		store_if_changed(&w->page->claim.recent_bytes, bytes);
 }
 
 /* A removal whose reply is in the spill file may have run without room for it. */

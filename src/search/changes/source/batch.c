@@ -179,7 +179,7 @@ static void throttle(const struct batch *b, uint64_t taken_bytes)
 	s->lease_ms = b->head.flags & BATCH_IS_STALLED ? 0 : b->now_ms + LEASE_MS;
 	s->batch_ms = b->now_ms;
 	const bool is_behind = (b->head.flags & BATCH_HAS_MORE) && s->words->tail > s->allowed_tail;
-	shard_usage_set(&s->words->throttled_until_ms, is_behind ? s->lease_ms : 0);
+	store_if_changed(&s->words->throttled_until_ms, is_behind ? s->lease_ms : 0);
 }
 
 void source_extend_lease(struct source *s)

@@ -116,7 +116,7 @@ void changes_source_turn(bool is_tick, struct buf *out)
 {
 	struct source *s = &changes_source;
 	if (is_tick && s->sh->page->scripts_lost == 0)
-		shard_usage_set(&s->words->index_count, scripts_of(s->sh)->index_count);
+		store_if_changed(&s->words->index_count, scripts_of(s->sh)->index_count);
 	if (is_tick) {
 		snapshots_expire(&s->snapshots);
 		source_update_tap(s);

@@ -28,7 +28,7 @@ uint64_t source_bytes_max(const struct source *s)
 
 static void note_time(const struct source *s, _Atomic uint64_t *changed_after)
 {
-	shard_usage_set(changed_after, s->words->cut);
+	store_if_changed(changed_after, s->words->cut);
 }
 
 void source_forget_versions(struct source *s)
@@ -44,7 +44,7 @@ void source_queue(struct source *s, const struct key *k, bool is_deadline_only)
 	if (!name_ring_push(&s->ring, k, is_deadline_only, source_bytes_max(s)))
 		s->words->session = 0;
 	else if (s->words->tail > s->allowed_tail)
-		shard_usage_set(&s->words->throttled_until_ms, s->lease_ms);
+		store_if_changed(&s->words->throttled_until_ms, s->lease_ms);
 }
 
 static void keep_version(struct source *s, const struct key *k, const struct entry *e)
