@@ -6,7 +6,6 @@
 #include "bulkhead/base/colocate.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <strings.h>
 
 #include "bulkhead/base/buf.h"

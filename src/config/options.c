@@ -14,7 +14,6 @@
 #include "bulkhead/base/lines.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/logfile.h"
-#include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/command/table.h"
 #include "bulkhead/supervisor/ulimits.h"

@@ -9,7 +9,6 @@
 
 #include "bulkhead/crdt/backlog.h"
 #include "bulkhead/store/dots.h"
-#include "bulkhead/store/scripts.h"
 #include "merge/merge.h"
 #include "object/size.h"
 #include "object/stamps.h"

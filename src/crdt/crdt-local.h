@@ -5,7 +5,6 @@
 #include <stdbool.h>
 
 #include "bulkhead/crdt/channel.h"
-#include "bulkhead/crdt/replica.h"
 #include "object/object-local.h"
 #include "object/object.h"
 #include "replica-local.h"

@@ -7,7 +7,6 @@
 #include "bulkhead/crdt/term.h"
 #include "bulkhead/store/channel_counts.h"
 #include "bulkhead/store/compact.h"
-#include "bulkhead/store/tx.h"
 #include "bulkhead/store/fold.h"
 #include "object/object.h"
 

@@ -8,7 +8,6 @@
 #include "bulkhead/base/fault.h"
 #include "bulkhead/crdt/backlog.h"
 #include "bulkhead/crdt/round.h"
-#include "bulkhead/log/buffer.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/gate.h"
 #include "copy/copy.h"

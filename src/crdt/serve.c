@@ -7,7 +7,6 @@
 
 #include "bulkhead/base/spill.h"
 #include "bulkhead/crdt/backlog.h"
-#include "bulkhead/crdt/diff.h"
 #include "bulkhead/crdt/term.h"
 #include "bulkhead/store/post_client.h"
 #include "audit/audit.h"

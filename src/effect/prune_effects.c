@@ -2,7 +2,6 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/effect/effect.h"
 #include "bulkhead/store/prune.h"
-#include "bulkhead/store/replicated.h"
 
 static void put_removal(const struct prune_key *key, uint64_t stamp, struct buf *out)
 {

@@ -16,7 +16,6 @@
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/mesh/management.h"
-#include "bulkhead/mesh/unsent.h"
 #include "bulkhead/redis_cluster/topology.h"
 #include "file.h"
 #include "gossip.h"

@@ -10,7 +10,6 @@
 #include "bulkhead/command/modules.h"
 #include "bulkhead/command/table.h"
 #include "bulkhead/feed/reader.h"
-#include "bulkhead/mesh/page.h"
 #include "info-local.h"
 
 enum { LRU_BITS = 24 };

@@ -2,7 +2,6 @@
 #ifndef BULKHEAD_IPC_IPC_LOCAL_H
 #define BULKHEAD_IPC_IPC_LOCAL_H
 
-#include <stdatomic.h>
 #include <stdint.h>
 #include <string.h>
 

@@ -1,5 +1,3 @@
-#include <unistd.h>
-
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/link_layout.h"
 

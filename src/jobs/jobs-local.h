@@ -2,8 +2,6 @@
 #ifndef BULKHEAD_JOBS_JOBS_LOCAL_H
 #define BULKHEAD_JOBS_JOBS_LOCAL_H
 
-#include <signal.h>
-
 #include "bulkhead/jobs/archiver.h"
 #include "bulkhead/jobs/clients.h"
 #include "bulkhead/jobs/cluster.h"

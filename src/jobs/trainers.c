@@ -13,7 +13,6 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/command/acl.h"
 #include "bulkhead/ipc/trainer.h"
-#include "bulkhead/ipc/version.h"
 
 #include "jobs-local.h"
 

@@ -3,8 +3,6 @@
 
 #include <string.h>
 
-#include "bulkhead/store/entry.h"
-
 enum { READ_ATTEMPTS = 16 };
 
 static bool is_unchanged(const _Atomic uint64_t *version, uint64_t before)

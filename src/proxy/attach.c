@@ -2,7 +2,6 @@
 #include <errno.h>
 #include <poll.h>
 #include <string.h>
-#include <sys/mman.h>
 #include <sysexits.h>
 #include <unistd.h>
 
@@ -12,7 +11,6 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/consumers.h"
 #include "bulkhead/ipc/procfd.h"
-#include "bulkhead/ipc/region.h"
 #include "bulkhead/ipc/startup.h"
 #include "acl/acl.h"
 #include "attach.h"

@@ -2,8 +2,6 @@
 #ifndef BULKHEAD_PROXY_ATTACH_H
 #define BULKHEAD_PROXY_ATTACH_H
 
-#include "proxy.h"
-
 void attach_read_control(void);
 
 #endif

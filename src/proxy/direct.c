@@ -32,7 +32,6 @@
 #include "reply/reply.h"
 #include "routing/batch.h"
 #include "routing/routing.h"
-#include "session/session.h"
 
 enum { MESSAGE_MAX = 16 << 10 }; /* longer ones are counted against the node's memory first */
 enum { IDLE_TOLD_S = 60 };       /* a key that was not used for so long, as its owner believes */

@@ -2,8 +2,6 @@
  * told by the forms of the types, but for modules. */
 #include "type.h"
 
-#include <string.h>
-
 #include "bulkhead/rdb/indexes.h"
 
 enum {

@@ -9,7 +9,6 @@
 
 #include "bulkhead/base/log.h"
 #include "bulkhead/ipc/monitor.h"
-#include "bulkhead/ipc/proxypage.h"
 #include "bulkhead/supervisor/service.h"
 
 #include "report-local.h"

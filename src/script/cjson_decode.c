@@ -4,7 +4,6 @@
  * end; one within it ends it, too, as with lua-cjson.
  */
 #include <string.h>
-#include <stdlib.h>
 #include <strings.h>
 
 #include "bulkhead/base/num.h"

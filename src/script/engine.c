@@ -24,7 +24,6 @@
 #include "bulkhead/base/num.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/command/scope.h"
-#include "bulkhead/resp/writer.h"
 #include "bulkhead/script/sandbox.h"
 #include "bulkhead/script/script.h"
 #include "script-local.h"

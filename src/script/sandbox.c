@@ -2,7 +2,6 @@
  * Puts the environment together. Everything is allow-listed by name: what a later Lua adds to a
  * library does not appear by itself.
  */
-#include <stdio.h>
 #include <time.h>
 
 #include <lualib.h>

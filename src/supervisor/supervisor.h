@@ -13,7 +13,6 @@
 
 #include <signal.h>
 
-#include "bulkhead/base/list.h"
 #include "bulkhead/base/rand.h"
 #include "bulkhead/supervisor/channel.h"
 #include "bulkhead/supervisor/service.h"

@@ -12,7 +12,6 @@
  * has used OpenSSL must therefore not end.
  */
 #include <stdatomic.h>
-#include <stdint.h>
 #include <string.h>
 #include <sys/mman.h>
 

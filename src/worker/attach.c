@@ -4,7 +4,6 @@
  */
 #include <errno.h>
 #include <string.h>
-#include <sys/mman.h>
 #include <unistd.h>
 
 #include "bulkhead/base/hash.h"
@@ -14,7 +13,6 @@
 #include "bulkhead/command/scan.h"
 #include "bulkhead/ipc/consumers.h"
 #include "bulkhead/ipc/procfd.h"
-#include "bulkhead/ipc/region.h"
 #include "bulkhead/ipc/startup.h"
 #include "worker-local.h"
 #include "bulkhead/script/script.h"

@@ -12,7 +12,6 @@
 #include <stdlib.h>
 #include <sysexits.h>
 #include <time.h>
-#include <unistd.h>
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/io.h"

@@ -16,7 +16,6 @@
 #include "bulkhead/ipc/control.h"
 #include "bulkhead/ipc/crashpage.h"
 #include "bulkhead/ipc/doorbell.h"
-#include "bulkhead/ipc/fence.h"
 #include "bulkhead/ipc/limits.h"
 #include "bulkhead/ipc/link.h"
 #include "bulkhead/ipc/proxypage.h"

@@ -8,7 +8,6 @@
 #define BULKHEAD_COMMAND_OVERTAKEN_H
 
 #include "bulkhead/command/exec.h"
-#include "bulkhead/store/channels.h"
 
 #define ERR_NO_PLACE \
 	"EXECABORT Transaction discarded: '%s' cannot run at its place%s%s; send it before MULTI " \

@@ -13,7 +13,6 @@
 
 #include "bulkhead/base/arg.h"
 #include "bulkhead/crdt/channel.h"
-#include "bulkhead/ipc/limits.h"
 
 struct replica;
 struct round_host;

@@ -19,7 +19,6 @@
 
 #include <stdbool.h>
 #include <stddef.h>
-#include <stdint.h>
 
 #include "bulkhead/base/fault.h"
 #include "bulkhead/store/effect.h"

@@ -20,7 +20,6 @@
 #define BULKHEAD_IPC_DOORBELL_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Consumer's side, in a segment that the consumer writes; alone on its cache line. */

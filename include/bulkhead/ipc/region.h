@@ -10,7 +10,6 @@
 #define BULKHEAD_IPC_REGION_H
 
 #include <stdbool.h>
-#include <stddef.h>
 #include <stdint.h>
 
 /* Creates a sparse memfd of exactly `bytes`, sealed in size, mode 0.

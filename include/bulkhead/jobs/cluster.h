@@ -3,7 +3,6 @@
 #define BULKHEAD_JOBS_CLUSTER_H
 
 #include "bulkhead/crdt/definition.h"
-#include "bulkhead/mesh/primary.h"
 #include "bulkhead/supervisor/task.h"
 
 /* ---- cluster/member_file.c ---- */

@@ -2,7 +2,6 @@
 #ifndef BULKHEAD_JOBS_WAL_H
 #define BULKHEAD_JOBS_WAL_H
 
-#include <sys/stat.h>
 #include <time.h>
 
 #include "bulkhead/log/names.h"

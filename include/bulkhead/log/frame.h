@@ -19,7 +19,6 @@
 #define BULKHEAD_LOG_FRAME_H
 
 #include <stdbool.h>
-#include <stddef.h>
 #include <stdint.h>
 
 #include "bulkhead/ipc/shardpage.h"

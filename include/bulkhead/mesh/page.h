@@ -11,7 +11,6 @@
 #include "bulkhead/base/settings.h"
 #include "bulkhead/ipc/clockpage.h"
 #include "bulkhead/ipc/shardpage.h"
-#include "bulkhead/mesh/barrier.h"
 #include "bulkhead/mesh/routes.h"
 
 #define GOSSIPPAGE_BYTES (1u << 20)

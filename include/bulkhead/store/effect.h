@@ -5,7 +5,6 @@
 #ifndef BULKHEAD_STORE_EFFECT_H
 #define BULKHEAD_STORE_EFFECT_H
 
-#include <stddef.h>
 #include <stdint.h>
 
 enum effect_kind {

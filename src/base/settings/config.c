@@ -7,7 +7,6 @@
  */
 #include "settings-local.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "bulkhead/base/glob.h"

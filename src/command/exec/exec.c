@@ -14,7 +14,6 @@
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/gate.h"
 #include "bulkhead/store/memory.h"
-#include "bulkhead/store/replicated.h"
 #include "bulkhead/store/value.h"
 #include "exec/exec-local.h"
 #include "exec/exec.h"

@@ -21,7 +21,6 @@
 #include "bulkhead/command/run.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/compact.h"
-#include "bulkhead/store/memory.h"
 #include "exec/exec.h"
 #include "exec/exec-local.h"
 

@@ -7,7 +7,6 @@
 #include "bulkhead/command/scope.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/dict.h"
-#include "bulkhead/store/keyspace.h"
 #include "bulkhead/store/memory.h"
 #include "exec/exec-local.h"
 

@@ -4,8 +4,6 @@
  * refer to another's state, so a move between partitions still writes the value to the WAL.
  */
 #include "bulkhead/resp/writer.h"
-#include "bulkhead/store/replicated.h"
-#include "bulkhead/store/value.h"
 #include "exec/exec.h"
 #include "generic/generic.h"
 

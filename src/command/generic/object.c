@@ -1,6 +1,5 @@
 /* Commands that show how a value is stored: OBJECT, MEMORY USAGE, DEBUG OBJECT. None counts as
  * use. */
-#include "bulkhead/base/num.h"
 #include "bulkhead/rdb/rdb.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/arena.h"

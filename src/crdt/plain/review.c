@@ -1,7 +1,6 @@
 /* Keeps a shard's MEMBERSHIP_PLAIN in line with its partitions, and with the copies that arrive. */
 #include "copy/copy.h"
 #include "merge/merge.h"
-#include "object/stamps.h"
 #include "plain/plain.h"
 
 static enum refusal toggle(struct replica *r, void *arg)

@@ -10,7 +10,6 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/num.h"
 #include "bulkhead/command/table.h"
-#include "bulkhead/resp/writer.h"
 
 enum { LINE_MAX_BYTES = 1 << 16 };
 #define ARGS_MAX INT32_MAX

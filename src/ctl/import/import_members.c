@@ -3,11 +3,9 @@
  * Each renewal of the lease (ipc/import.h) is answered with one member's view. A connection that
  * carries no data renews it every second, and so notices a primary that has gone silent. Whenever
  * the cluster may differ from what the import has sent, im->server is marked as lost. */
-#include <inttypes.h>
 #include <jansson.h>
 #include <poll.h>
 #include <stdio.h>
-#include <string.h>
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/ipc/import.h"

@@ -7,7 +7,6 @@
  *
  * Invariant: a transaction runs whole or not at all, and the writes to a key run in their order.
  */
-#include <inttypes.h>
 #include <search.h>
 #include <stdlib.h>
 #include <string.h>

@@ -11,7 +11,6 @@
 #define BULKHEAD_INFO_DOCS_DOCS_H
 
 #include <stdbool.h>
-#include <stdint.h>
 
 #include "bulkhead/command/table.h"
 

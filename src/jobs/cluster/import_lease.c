@@ -8,7 +8,6 @@
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/json.h"
 #include "bulkhead/base/log.h"
-#include "bulkhead/crdt/channel.h"
 #include "bulkhead/ipc/import.h"
 #include "bulkhead/mesh/page.h"
 

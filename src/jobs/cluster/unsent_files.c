@@ -16,7 +16,6 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/pools.h"
-#include "bulkhead/ipc/shardpage.h"
 #include "bulkhead/ipc/unsent.h"
 #include "bulkhead/mesh/unsent.h"
 #include "bulkhead/supervisor/disk.h"

@@ -9,7 +9,6 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/log.h"
-#include "bulkhead/ipc/shardpage.h"
 #include "bulkhead/log/names.h"
 #include "bulkhead/supervisor/disk.h"
 

@@ -12,7 +12,6 @@
  * that reached anything has seen the archive.
  */
 #include <errno.h>
-#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>

@@ -26,7 +26,6 @@
 #include "bulkhead/log/reshard_stream.h"
 #include "bulkhead/log/split.h"
 #include "bulkhead/store/arena.h"
-#include "bulkhead/store/keyspace.h"
 #include "bulkhead/store/tx.h"
 #include "bulkhead/store/upkeep.h"
 

@@ -20,7 +20,6 @@
 #include "bulkhead/crdt/relocate.h"
 #include "bulkhead/log/names.h"
 #include "bulkhead/log/split.h"
-#include "bulkhead/store/keyspace.h"
 #include "bulkhead/store/replicated.h"
 #include "export-local.h"
 

@@ -57,7 +57,6 @@
 #include "bulkhead/rdb/rdb.h"
 #include "bulkhead/sandbox/sandbox.h"
 #include "bulkhead/store/arena.h"
-#include "bulkhead/store/keyspace.h"
 #include "bulkhead/store/vector.h"
 #include "export-local.h"
 

@@ -6,7 +6,6 @@
 
 #include "membership/membership.h"
 #include "primary/primary.h"
-#include "state/causal.h"
 #include "state/lookup.h"
 
 static const char *founding_obstacle(const struct mesh *m)

@@ -11,7 +11,6 @@
 #include "primary/primary.h"
 
 #include "membership/membership.h"
-#include "transport/transport.h"
 #include "util/util.h"
 
 static void store(struct mesh *m, struct writers_mode mode)

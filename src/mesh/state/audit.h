@@ -4,7 +4,6 @@
 
 #include "bulkhead/crdt/audit.h"
 #include "bulkhead/mesh/mesh.h"
-#include "util/containers.h"
 
 enum { AUDIT_COPIES_MAX = 1 + MESH_PEERS_MAX };
 

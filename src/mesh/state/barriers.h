@@ -2,7 +2,6 @@
 #define BULKHEAD_MESH_STATE_BARRIERS_H
 
 #include "bulkhead/mesh/barrier.h"
-#include "bulkhead/mesh/mesh.h"
 #include "util/containers.h"
 
 /* The time at which a barrier began is its number in messages. */

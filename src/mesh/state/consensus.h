@@ -10,7 +10,6 @@
 #define BULKHEAD_MESH_STATE_CONSENSUS_H
 
 #include "bulkhead/mesh/mesh.h"
-#include "util/containers.h"
 
 enum {
 	/* A replica votes for nobody for so long after a heartbeat, by default. The primary relies

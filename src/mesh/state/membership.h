@@ -3,7 +3,6 @@
 #define BULKHEAD_MESH_STATE_MEMBERSHIP_H
 
 #include "bulkhead/mesh/mesh.h"
-#include "bulkhead/mesh/protocol.h"
 #include "util/containers.h"
 
 #define REMOVED_ADVICE \

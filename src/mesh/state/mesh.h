@@ -20,7 +20,6 @@
 #include "bulkhead/crdt/channel.h"
 #include "bulkhead/mesh/mesh.h"
 #include "bulkhead/mesh/protocol.h"
-#include "bulkhead/mesh/routes.h"
 #include "state/accesses.h"
 #include "state/audit.h"
 #include "state/barriers.h"

@@ -15,7 +15,6 @@
 
 #include "bulkhead/crdt/channel.h"
 #include "bulkhead/mesh/table.h"
-#include "bulkhead/mesh/vote_state.h"
 #include "state/records.h"
 #include "state/rounds.h"
 

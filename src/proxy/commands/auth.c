@@ -4,7 +4,6 @@
 
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/command/modules.h"
-#include "bulkhead/mesh/page.h"
 #include "bulkhead/mesh/user_sources.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/tls/session.h"

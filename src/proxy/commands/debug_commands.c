@@ -1,5 +1,4 @@
 /* DEBUG, as far as no shard is concerned. */
-#include <string.h>
 
 #include "bulkhead/base/glob.h"
 #include "bulkhead/command/debug_protocol.h"

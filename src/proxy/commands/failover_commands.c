@@ -1,8 +1,6 @@
 /* FAILOVER, and ROLE on a cluster member (docs/cluster/FAILOVER.md). */
 #include "commands/commands.h"
 
-#include <string.h>
-
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/info/replication.h"
 #include "bulkhead/resp/writer.h"

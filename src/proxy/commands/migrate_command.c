@@ -1,6 +1,5 @@
 /* The arguments of MIGRATE; the rest is migrate.c. */
 #include <stdio.h>
-#include <string.h>
 
 #include "bulkhead/command/exec.h"
 #include "bulkhead/resp/writer.h"

@@ -2,7 +2,6 @@
  * have all expired meanwhile answers nil, and the next one is asked. The reply is nil only if
  * every shard is known to have no key.
  */
-#include <string.h>
 
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/mem.h"

@@ -1,5 +1,4 @@
 /* Small commands about the server: TIME, ROLE, DBSIZE, MONITOR. */
-#include <stdio.h>
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/cluster_mode.h"
@@ -9,7 +8,6 @@
 #include "redirect/redirect.h"
 #include "pubsub/pubsub.h"
 #include "reply/reply.h"
-#include "report/report.h"
 #include "routing/routing.h"
 #include "session/session.h"
 

@@ -8,7 +8,6 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/panic.h"
-#include "bulkhead/command/arg.h"
 #include "acl/acl.h"
 #include "budget.h"
 #include "direct.h"

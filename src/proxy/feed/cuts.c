@@ -2,7 +2,6 @@
 
 #include "bulkhead/base/num.h"
 #include "bulkhead/base/rand.h"
-#include "bulkhead/resp/writer.h"
 #include "bulkhead/store/gate.h"
 #include "bulkhead/mesh/page.h"
 #include "holds.h"

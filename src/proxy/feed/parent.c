@@ -20,7 +20,6 @@
 #include "budget.h"
 #include "bulkhead/base/clock.h"
 #include "bulkhead/command/arg.h"
-#include "bulkhead/resp/writer.h"
 #include "reply/reply.h"
 #include "routing/routing.h"
 #include "session/session.h"

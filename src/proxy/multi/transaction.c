@@ -8,10 +8,8 @@
 
 #include <string.h>
 
-#include "bulkhead/base/list.h"
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/mem.h"
-#include "bulkhead/base/num.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/base/scratch.h"
 #include "bulkhead/command/arg.h"

@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "bulkhead/info/error_codes.h"
-#include "bulkhead/info/info.h"
 
 static uint16_t ns_rest[COMMAND__COUNT]; /* below a microsecond, not counted yet */
 

@@ -10,7 +10,6 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/config/members.h"
 #include "bulkhead/feed/reader.h"
-#include "bulkhead/ipc/follower.h"
 #include "bulkhead/ipc/searchpage.h"
 #include "bulkhead/mesh/clock_check.h"
 #include "bulkhead/supervisor/cgroup.h"

@@ -3,7 +3,6 @@
 #define BULKHEAD_REPORT_METRICS_METRICS_LOCAL_H
 
 #include <stdbool.h>
-#include <stddef.h>
 
 #include "bulkhead/base/buf.h"
 #include "bulkhead/base/colocate.h"

@@ -5,7 +5,6 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/search/changes/projection.h"
 #include "bulkhead/command/acl_prefix.h"
-#include "bulkhead/command/exec.h"
 #include "bulkhead/crdt/wire.h"
 #include "bulkhead/resp/length.h"
 #include "bulkhead/search/engine/cursors.h"

@@ -13,7 +13,6 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/command/exec.h"
 #include "bulkhead/crdt/wire.h"
-#include "bulkhead/resp/writer.h"
 
 enum { HOLD_FACTOR = 8, IDLE_FACTOR = 2, RESERVE_STEP_BYTES = 256 << 10 };
 

@@ -14,7 +14,6 @@
 #include "bulkhead/ipc/clockpage.h"
 #include "bulkhead/ipc/crashpage.h"
 #include "bulkhead/ipc/searchpage.h"
-#include "bulkhead/ipc/shardpage.h"
 
 enum { TICK_MS = 100 };
 

@@ -9,8 +9,6 @@
 #include "arena/arena-local.h"
 #include "tx/tx-local.h"
 
-#include <sys/mman.h>
-
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/num.h"
 #include "bulkhead/base/panic.h"

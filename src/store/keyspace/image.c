@@ -2,7 +2,6 @@
 
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/pack.h"
-#include "bulkhead/store/tx.h"
 #include "keyspace/mutate-local.h"
 
 _Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "images are the memory's own bytes");

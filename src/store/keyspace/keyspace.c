@@ -4,7 +4,6 @@
  * A keyspace, once made for a (database, partition), stays until a flush: it is small, and whoever
  * used it will use it again. */
 #include "container/dict-local.h"
-#include "keyspace/entry-local.h"
 #include "keyspace/keyspace-local.h"
 
 #include "bulkhead/base/hash.h"

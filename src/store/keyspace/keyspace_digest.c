@@ -1,7 +1,5 @@
 /* Digests of the dataset, to tell whether two shards, or two moments of one, hold the same. Worker
  * only. */
-#include "keyspace/entry-local.h"
-#include "keyspace/keyspace-local.h"
 #include "keyspace/value-local.h"
 
 #include "bulkhead/base/buf.h"

@@ -4,7 +4,6 @@
  * be the start of a live block, big enough, that nobody claimed before. In the end the number
  * and bytes of the claims must be the allocator's. A leaked block would be missing there, and a
  * block with two owners fails at its second claim. */
-#include "arena/arena-local.h"
 #include "arena/census.h"
 #include "container/dict-local.h"
 #include "keyspace/entry-local.h"

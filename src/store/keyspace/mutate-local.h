@@ -6,12 +6,10 @@
 #define BULKHEAD_STORE_KEYSPACE_MUTATE_LOCAL_H
 
 #include "keyspace/entry-local.h"
-#include "keyspace/keyspace-local.h"
 #include "keyspace/value-local.h"
 #include "replication/dots-local.h"
 
 #include "bulkhead/store/mutate.h"
-#include "bulkhead/store/replicated.h"
 
 static inline void mut_before_change(const struct shard *sh, unsigned db, const struct key *k,
 				     const struct entry *e)

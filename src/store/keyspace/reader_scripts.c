@@ -2,8 +2,6 @@
  * the sequence lock is not needed and the owner may be in a transaction. */
 #include "keyspace/reader-local.h"
 
-#include "keyspace/keyspace-local.h"
-
 struct search {
 	const struct arena_view *view;
 	const uint8_t *sha;

@@ -1,7 +1,6 @@
 /* Values of all types: from the type and encoding to the functions that know them. Worker only. */
 #include "keyspace/value-local.h"
 
-#include "bulkhead/base/buf.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/store/tx.h"
 #include "keyspace/keyspace-local.h"

@@ -4,7 +4,6 @@
 
 #include "bulkhead/store/defrag.h"
 #include "bulkhead/store/dict.h"
-#include "bulkhead/store/entry.h"
 #include "bulkhead/store/otree.h"
 
 /* Moves the block, if worthwhile, and returns its address. The old one stays readable until the

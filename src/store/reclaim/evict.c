@@ -5,7 +5,6 @@
  * seen are kept in a small pool, and the best of the pool goes. The pool holds bare pointers. A
  * candidate counts only if its pointer is still in the table under its hash, and if it has not been
  * used since. */
-#include "keyspace/entry-local.h"
 #include "keyspace/keyspace-local.h"
 
 #include "bulkhead/base/clock.h"

@@ -3,7 +3,6 @@
 #ifndef BULKHEAD_STORE_RECLAIM_LAZYFREE_H
 #define BULKHEAD_STORE_RECLAIM_LAZYFREE_H
 
-#include "keyspace/keyspace-local.h"
 #include "keyspace/value-local.h"
 
 /* Return the number of values, or keys, that are gone. */

@@ -2,7 +2,6 @@
 #ifndef BULKHEAD_SUPERVISOR_ADMIN_ADMIN_LOCAL_H
 #define BULKHEAD_SUPERVISOR_ADMIN_ADMIN_LOCAL_H
 
-#include "bulkhead/base/buf.h"
 #include "bulkhead/base/list.h"
 #include "bulkhead/supervisor/admin.h"
 #include "bulkhead/supervisor/operation.h"

@@ -6,7 +6,6 @@
 
 #include "bulkhead/base/num.h"
 #include "bulkhead/base/rand.h"
-#include "bulkhead/crdt/channel.h"
 #include "bulkhead/ipc/admin.h"
 #include "bulkhead/report/report.h"
 

@@ -25,7 +25,6 @@
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/ipc/shardpage.h"
 #include "bulkhead/jobs/wal.h"
-#include "bulkhead/mesh/page.h"
 #include "bulkhead/supervisor/cgroup.h"
 
 #include "crossshard/crossshard-local.h"

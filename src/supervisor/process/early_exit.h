@@ -6,7 +6,6 @@
 
 #include <ev.h>
 #include <signal.h>
-#include <stdbool.h>
 
 struct slot;
 struct supervisor;

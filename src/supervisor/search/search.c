@@ -13,7 +13,6 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/ipc/searchpage.h"
-#include "bulkhead/ipc/shardpage.h"
 #include "bulkhead/supervisor/disk.h"
 
 #include "admin/admin-local.h"

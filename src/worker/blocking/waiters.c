@@ -14,7 +14,6 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
-#include "bulkhead/resp/writer.h"
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/replicated.h"
 #include "blocking/waiters-local.h"

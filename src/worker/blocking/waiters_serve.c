@@ -15,7 +15,6 @@
 #include "bulkhead/base/fault.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/store/gate.h"
-#include "bulkhead/store/memory.h"
 #include "bulkhead/store/tx.h"
 #include "bulkhead/store/value.h"
 #include "request/request.h"

@@ -9,7 +9,6 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/base/spill.h"
 #include "bulkhead/base/thread.h"
-#include "wal/log-local.h"
 
 enum {
 	STEP_BYTES = 8 << 10,    /* about 60 µs */

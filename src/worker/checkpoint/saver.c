@@ -27,7 +27,6 @@
 #include "bulkhead/base/atomic.h"
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/log.h"
-#include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
 #include "checkpoint/checkpoint.h"
 #include "wal/log-local.h"

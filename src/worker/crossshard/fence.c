@@ -9,7 +9,6 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/fault.h"
 #include "bulkhead/base/log.h"
-#include "bulkhead/base/mem.h"
 #include "bulkhead/ipc/region.h"
 #include "worker-local.h"
 #include "crossshard/fence-local.h"

@@ -5,7 +5,6 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/fault.h"
 #include "bulkhead/base/log.h"
-#include "bulkhead/ipc/procfd.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/compact.h"
 #include "bulkhead/store/post.h"

@@ -7,7 +7,6 @@
  */
 #include "memory/compressor.h"
 
-#include <inttypes.h>
 #include <sys/param.h>
 #include <time.h>
 

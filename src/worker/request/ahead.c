@@ -1,7 +1,6 @@
 /* Reading ahead in a ring; see the header. */
 #include "request/ahead.h"
 
-#include <string.h>
 #include <sys/param.h>
 
 #include "bulkhead/base/hash.h"

@@ -10,7 +10,6 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/spill.h"
-#include "bulkhead/ipc/link.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/undo_spill.h"

@@ -21,7 +21,6 @@
 #include "bulkhead/info/checkpoints.h"
 #include "bulkhead/info/info.h"
 #include "bulkhead/info/query.h"
-#include "bulkhead/ipc/procfd.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/memory.h"
 #include "crossshard/crossshard.h"

@@ -30,7 +30,6 @@
 #include "bulkhead/base/scratch.h"
 #include "bulkhead/base/spill.h"
 #include "bulkhead/crdt/backlog.h"
-#include "bulkhead/ipc/procfd.h"
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/log/unsynced.h"
 #include "bulkhead/store/tx.h"

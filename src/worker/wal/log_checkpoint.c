@@ -13,10 +13,8 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/log/recovery.h"
-#include "bulkhead/store/tx.h"
 #include "worker-local.h"
 #include "wal/log-local.h"
-#include "wal/wal.h"
 
 #define REMEDY "; restore a backup or discard the shard, as described in RECOVERY.md"
 

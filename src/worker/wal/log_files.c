@@ -1,7 +1,6 @@
 /* The log's files come from the supervisor, one message each. */
 #include <errno.h>
 #include <poll.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "bulkhead/base/clock.h"

@@ -10,9 +10,7 @@
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
-#include "bulkhead/log/recovery.h"
 #include "wal/log-local.h"
-#include "wal/wal.h"
 
 /* After this many tries for the lock, its holder is probably waiting for a disk. */
 enum { QUICK_TRIES = 1000, SLOW_TRY_MS = 100 };

@@ -4,12 +4,9 @@
  * Without a usable mirror nothing is lost. The writer then writes each frame at once, and replies
  * wait for that. With appendfsync always they wait for the sync anyway, so the mirror is not used.
  */
-#include <errno.h>
-#include <inttypes.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "bulkhead/base/clock.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/log/names.h"
 #include "wal/log-local.h"

@@ -6,7 +6,6 @@
 #include "bulkhead/base/mem.h"
 #include "sync/sync.h"
 #include "sync/prefix/prefix.h"
-#include "transport/transport.h"
 #include "util/containers.h"
 
 /* A round wakes every worker twice and sends a cut to every peer, so rounds are spaced. */

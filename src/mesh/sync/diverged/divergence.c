@@ -22,7 +22,6 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/mesh/unsent.h"
 #include "membership/membership.h"
-#include "state/lookup.h"
 #include "sync/sync.h"
 #include "transport/transport.h"
 #include "util/util.h"

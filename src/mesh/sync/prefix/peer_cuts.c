@@ -15,7 +15,6 @@
 #include "membership/membership.h"
 #include "state/lookup.h"
 #include "sync/diverged/diverged.h"
-#include "transport/transport.h"
 
 /* Between two requests to a peer; and between those that nothing but time calls for. */
 enum { ASK_US = 2 * BATCH_US, REFRESH_US = 4 * TICK_US };

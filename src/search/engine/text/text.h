@@ -8,7 +8,6 @@
 #include "bulkhead/base/buf.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/search/engine/engine.h"
-#include "bulkhead/search/schema/arguments.h"
 #include "bulkhead/search/schema/definition.h"
 #include "eval/budget.h"
 #include "eval/iterator.h"

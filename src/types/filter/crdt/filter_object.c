@@ -15,14 +15,11 @@
 
 #include "bulkhead/base/settings.h"
 #include "bulkhead/command/modules.h"
-#include "bulkhead/resp/writer.h"
 #include "bulkhead/store/value.h"
 #include "cell/cell-local.h"
 #include "object/object-local.h"
 #include "object/stamps.h"
 #include "replica-local.h"
-#include "types/bloom/rdb/scandump.h"
-#include "types/cuckoo/rdb/scandump.h"
 #include "types/filter/crdt/versions.h"
 
 static void put_edit(const struct filter_edit *edit, struct buf *out)

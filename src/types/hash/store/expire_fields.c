@@ -6,7 +6,6 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/store/tx.h"
-#include "keyspace/entry-local.h"
 #include "types/hash/store/hash.h"
 #include "types/hash/store/mutate_hash.h"
 

@@ -7,7 +7,6 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/store/arena.h"
-#include "container/dict-local.h"
 
 /* Fields in a pack at most, whatever the settings say. */
 enum { PACK_FIELDS_MAX = PACK_COUNT_MAX / 3 };

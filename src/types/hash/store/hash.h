@@ -15,7 +15,6 @@
 
 #include "bulkhead/store/entry.h"
 #include "bulkhead/store/pack.h"
-#include "bulkhead/store/shard.h"
 
 #define HASH_EVERY 0ull
 

@@ -7,7 +7,6 @@
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/num.h"
-#include "bulkhead/base/panic.h"
 #include "bulkhead/store/notify.h"
 #include "bulkhead/store/tx.h"
 #include "keyspace/mutate-local.h"

@@ -2,7 +2,6 @@
 #include "types/hash/store/hash-local.h"
 
 #include "bulkhead/base/buf.h"
-#include "bulkhead/base/panic.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/tx.h"
 #include "keyspace/mutate-local.h"

@@ -1,10 +1,6 @@
 /* Documents as replicated objects; document-local.h has the rules. */
-#include <inttypes.h>
 
-#include "bulkhead/base/scratch.h"
-#include "bulkhead/json/location.h"
 #include "bulkhead/json/print.h"
-#include "bulkhead/resp/writer.h"
 #include "bulkhead/store/notify.h"
 #include "object/object-local.h"
 #include "types/json/crdt/document-local.h"

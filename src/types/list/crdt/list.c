@@ -9,7 +9,6 @@
  *   state             (id | value as a byte string) for each element
  *   part              PART_RANGE u8 | a bit for each excluded end u8 | two ids as byte strings
  */
-#include <stdlib.h>
 
 #include "bulkhead/base/fault.h"
 #include "bulkhead/base/panic.h"

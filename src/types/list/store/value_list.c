@@ -1,7 +1,6 @@
 /* Lists, for whoever treats values of all types alike. */
 #include "types/list/store/list-local.h"
 
-#include "bulkhead/base/panic.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/tx.h"
 #include "keyspace/mutate-local.h"

@@ -11,7 +11,6 @@
 #include <stdlib.h>
 
 #include "bulkhead/base/mem.h"
-#include "bulkhead/store/value.h"
 #include "exec/exec.h"
 #include "types/set/command/set_bag.h"
 

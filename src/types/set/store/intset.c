@@ -11,7 +11,6 @@
 #include <sys/param.h>
 
 #include "bulkhead/base/buf.h"
-#include "bulkhead/base/panic.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/tx.h"
 

@@ -11,7 +11,6 @@
  * end. */
 #include "keyspace/mutate-local.h"
 
-#include "bulkhead/base/panic.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/notify.h"
 #include "bulkhead/store/tx.h"

@@ -2,7 +2,6 @@
 #include "types/set/store/set-local.h"
 
 #include "bulkhead/base/hash.h"
-#include "keyspace/keyspace-local.h"
 
 /* ---- members ---- */
 

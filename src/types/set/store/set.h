@@ -11,7 +11,6 @@
 #define BULKHEAD_TYPES_SET_STORE_SET_H
 
 #include <stdbool.h>
-#include <stddef.h>
 #include <stdint.h>
 
 #include "bulkhead/base/num.h"

@@ -3,7 +3,6 @@
 
 #include "bulkhead/base/hash.h"
 #include "bulkhead/store/arena.h"
-#include "bulkhead/store/tx.h"
 
 struct set_member set_item_member(const struct set_item *item)
 {

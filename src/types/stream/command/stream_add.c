@@ -1,5 +1,4 @@
 /* Commands that change the entries of a stream: XADD, XDEL, XTRIM, XSETID. */
-#include "bulkhead/base/mem.h"
 #include "bulkhead/base/scratch.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/store/replicated.h"

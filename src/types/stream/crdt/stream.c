@@ -10,7 +10,6 @@
 #include "object/object.h"
 #include "replica-local.h"
 #include "types/stream/crdt/stream-local.h"
-#include "types/stream/store/stream_idmp.h"
 #include "types/zset/store/zset.h"
 
 static void open_stream(struct replicated_stream *s, struct object *o)

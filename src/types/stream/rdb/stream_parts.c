@@ -1,7 +1,6 @@
 /* A large stream of an RDB file, part by part; see stream-local.h for the format. Memory is needed
  * for one node, and for one group's pending entries, whose consumers come after them. */
 #include <stdlib.h>
-#include <string.h>
 
 #include "file-local.h"
 #include "types/stream/rdb/stream-local.h"

@@ -1,7 +1,6 @@
 /* Streams, for whoever treats values of all types alike. Worker only. */
 #include <string.h>
 
-#include "container/pack-local.h"
 #include "types/stream/store/stream-local.h"
 
 #include "bulkhead/base/buf.h"

@@ -2,7 +2,6 @@
 #ifndef BULKHEAD_TYPES_STRING_STORE_STRING_ROOM_H
 #define BULKHEAD_TYPES_STRING_STORE_STRING_ROOM_H
 
-#include "bulkhead/base/num.h"
 #include "bulkhead/store/mutate.h"
 
 /* Returns true if `e` is a long string whose block takes `len` bytes, or has been extended to take

@@ -2,7 +2,6 @@
 #ifndef BULKHEAD_TYPES_ZSET_COMMAND_ZSET_ARGS_H
 #define BULKHEAD_TYPES_ZSET_COMMAND_ZSET_ARGS_H
 
-#include "bulkhead/store/value.h"
 #include "types/common/command/handler.h"
 #include "types/zset/store/mutate_zset.h"
 

@@ -1,6 +1,5 @@
 /* Commands on ranges of a sorted set, whether by rank, score or bytes: returning, counting,
  * storing and removing them. */
-#include <stdlib.h>
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/resp/writer.h"

@@ -1,5 +1,4 @@
 /* Applying effects to sorted sets. */
-#include <math.h>
 
 #include "apply-local.h"
 #include "bulkhead/base/panic.h"

@@ -7,7 +7,6 @@
 #include <string.h>
 
 #include "bulkhead/base/hash.h"
-#include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/notify.h"

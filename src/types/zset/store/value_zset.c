@@ -2,7 +2,6 @@
 #include <math.h>
 #include <string.h>
 
-#include "bulkhead/base/hash.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/store/arena.h"
 #include "keyspace/mutate-local.h"

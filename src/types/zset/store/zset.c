@@ -1,16 +1,12 @@
 /* Sorted sets: finding members by bytes, rank, score, and walking. */
 #include "types/zset/store/zset-local.h"
 
-#include <math.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/num.h"
-#include "bulkhead/base/panic.h"
 #include "bulkhead/store/arena.h"
-#include "bulkhead/store/tx.h"
 
 /* --- order ---------------------------------------------------------------------------------- */
 

@@ -13,7 +13,6 @@
 #define BULKHEAD_TYPES_ZSET_STORE_ZSET_H
 
 #include <stdbool.h>
-#include <stddef.h>
 #include <stdint.h>
 
 #include "bulkhead/store/entry.h"
