@@ -1,8 +1,6 @@
 #include "bulkhead/base/buf.h"
 
-#include <stdarg.h>
 #include <stdio.h>
-#include <string.h>
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"

@@ -2,7 +2,6 @@
 
 #include <stdbool.h>
 
-#include "bulkhead/base/buf.h"
 #include "bulkhead/base/mem.h"
 
 static struct scratch *long_ones;

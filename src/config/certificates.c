@@ -14,7 +14,6 @@
 
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/lines.h"
-#include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/supervisor/disk.h"

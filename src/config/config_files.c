@@ -6,7 +6,6 @@
 #include <sys/stat.h>
 
 #include "bulkhead/base/io.h"
-#include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/command/acl.h"
 #include "bulkhead/supervisor/disk.h"

@@ -5,7 +5,6 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/json.h"
-#include "bulkhead/base/log.h"
 #include "bulkhead/command/acl.h"
 
 #define MASK "(hidden)"

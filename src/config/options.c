@@ -12,7 +12,6 @@
 #include "bulkhead/base/commit.h"
 #include "bulkhead/base/io.h"
 #include "bulkhead/base/lines.h"
-#include "bulkhead/base/log.h"
 #include "bulkhead/base/logfile.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/command/table.h"

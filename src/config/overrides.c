@@ -33,7 +33,6 @@
 
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/io.h"
-#include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/command/acl.h"
 #include "bulkhead/supervisor/fdstore.h"

@@ -15,10 +15,8 @@
 #include "users-local.h"
 
 #include <stdio.h>
-#include <string.h>
 
 #include "bulkhead/base/password_note.h"
-#include "bulkhead/command/acl.h"
 
 #define NO_PASSWORD "nopass"
 

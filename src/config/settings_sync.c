@@ -17,7 +17,6 @@
 
 #include "bulkhead/base/lines.h"
 #include "bulkhead/base/list.h"
-#include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/users.h"

@@ -12,7 +12,6 @@
 #include "bulkhead/base/peers.h"
 #include "bulkhead/base/rand.h"
 #include "bulkhead/base/spill.h"
-#include "bulkhead/ipc/control.h"
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/ipc/region.h"
 #include "bulkhead/mesh/management.h"

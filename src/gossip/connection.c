@@ -1,6 +1,5 @@
 /* The socket under a mesh stream: TLS to a peer, or a Unix socket to a worker. */
 #include <errno.h>
-#include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <stdio.h>
 #include <string.h>

@@ -5,7 +5,6 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "bulkhead/ipc/control.h"
 #include "gossip.h"
 
 static void request(const struct gossip *g, const struct connection *c)

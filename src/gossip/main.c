@@ -18,7 +18,6 @@
 #include "bulkhead/base/num.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/base/proctitle.h"
-#include "bulkhead/ipc/control.h"
 #include "bulkhead/ipc/doorbell.h"
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/ipc/version.h"

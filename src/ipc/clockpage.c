@@ -2,7 +2,6 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/cluster_mode.h"
-#include "bulkhead/base/pools.h"
 
 bool clockpage_save_refuses_writes(const struct clockpage *page, const struct settings *s)
 {

@@ -14,7 +14,6 @@
 #include "bulkhead/ipc/handover.h"
 #include "bulkhead/ipc/hotkeys.h"
 #include "bulkhead/ipc/key_samples.h"
-#include "bulkhead/ipc/limits.h"
 #include "bulkhead/ipc/reshard.h"
 
 /* More than one descriptor is refused, but room for some lets us close them ourselves; the kernel

@@ -2,7 +2,6 @@
  * run in the worker, the reader in proxies. A proxy is the less trusted of the two, but it survives
  * a worker that has gone wrong: it validates what it reads as strictly as the worker does.
  */
-#include <string.h>
 
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/link_reply.h"

@@ -9,7 +9,6 @@
  * Most requests are small, so request_body_load() copies the whole body with one memcpy into memory
  * that the last request used, and the vector of arguments lies in front of it in the same block.
  */
-#include <string.h>
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/ipc/link_request.h"

@@ -21,7 +21,6 @@
  * bakery_horizon() names only keys that are in the rings or about to be found by bakery_settled().
  */
 #include "bulkhead/base/clock.h"
-#include "bulkhead/base/fault.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/proxypage.h"
 

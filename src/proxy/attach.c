@@ -8,7 +8,6 @@
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/logfile.h"
-#include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/consumers.h"
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/ipc/startup.h"

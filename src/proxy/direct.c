@@ -26,7 +26,6 @@
 #include "direct.h"
 #include "direct/direct.h"
 #include "multi/transaction.h"
-#include "proxy.h"
 #include "pubsub/pubsub.h"
 #include "redirect/redirect.h"
 #include "reply/reply.h"

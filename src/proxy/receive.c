@@ -8,7 +8,6 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
-#include "bulkhead/base/panic.h"
 #include "bulkhead/command/exec.h"
 #include "bulkhead/ipc/procfd.h"
 #include "bulkhead/resp/writer.h"

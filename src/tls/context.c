@@ -1,5 +1,4 @@
 /* Turns a struct tls_config into an OpenSSL context. */
-#include "bulkhead/tls/context.h"
 
 #include <openssl/err.h>
 #include <openssl/rand.h>

@@ -14,7 +14,6 @@
 #include <string.h>
 
 #include "bulkhead/base/mem.h"
-#include "bulkhead/base/num.h"
 #include "bulkhead/resp/writer.h"
 #include "exec/exec.h"
 #include "types/list/store/mutate_list.h"

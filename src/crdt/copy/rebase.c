@@ -11,7 +11,6 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/crdt/backlog.h"
 #include "merge/merge.h"
-#include "object/object-local.h"
 #include "object/recent.h"
 #include "object/size.h"
 #include "crdt-local.h"

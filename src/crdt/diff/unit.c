@@ -9,7 +9,6 @@
 #include "bulkhead/store/value.h"
 #include "crdt-local.h"
 #include "merge/merge.h"
-#include "object/object-local.h"
 #include "object/size.h"
 
 enum {

@@ -9,7 +9,6 @@
 #include <stdlib.h>
 
 #include "diff/unit.h"
-#include "object/object-local.h"
 #include "object/recent.h"
 #include "crdt-local.h"
 

@@ -7,7 +7,6 @@
 #include "bulkhead/base/hash.h"
 #include "bulkhead/effect/effect.h"
 #include "bulkhead/store/arena.h"
-#include "bulkhead/store/fold.h"
 #include "replica-local.h"
 
 _Static_assert(HIDDEN_DERIVED <= 32, "a set of hidden tables is an unsigned");

@@ -10,10 +10,8 @@
  * in doubt it is the later one. */
 #include "object/stamps.h"
 
-#include "bulkhead/crdt/term.h"
 #include "bulkhead/store/replicated.h"
 #include "object/object-local.h"
-#include "replica-local.h"
 
 enum { LOST_TAIL_MS = 5000 }; /* several times what appendfsync everysec leaves unsynced */
 

@@ -11,7 +11,6 @@
 #include "cell/cell-local.h"
 #include "crdt-local.h"
 #include "merge/merge.h"
-#include "object/object-local.h"
 
 enum { EFFECT_OVERHEAD_MAX = 256 };
 

@@ -5,7 +5,6 @@
 #include "bulkhead/base/panic.h"
 #include "crdt-local.h"
 #include "merge/merge.h"
-#include "object/object-local.h"
 #include "object/stamps.h"
 #include "plain/plain.h"
 

@@ -11,7 +11,6 @@
 #include "bulkhead/store/value.h"
 #include "crdt-local.h"
 #include "merge/merge.h"
-#include "object/object-local.h"
 #include "object/stamps.h"
 
 enum { STEP_WORK = 256, SAMPLES = 8 };

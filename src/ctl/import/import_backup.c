@@ -8,14 +8,12 @@
 
 #include <poll.h>
 #include <signal.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <sys/wait.h>
 #include <sysexits.h>
 #include <unistd.h>
 
 #include "bulkhead/base/mem.h"
-#include "ctl-local.h"
 
 enum { WAIT_MS = 10 };
 

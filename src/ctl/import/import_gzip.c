@@ -4,7 +4,6 @@
 #include "import/import-local.h"
 
 #include <limits.h>
-#include <string.h>
 #include <sysexits.h>
 
 #define ZLIB_CONST

@@ -4,8 +4,6 @@
 
 #include <endian.h>
 #include <inttypes.h>
-#include <stdio.h>
-#include <string.h>
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/hash.h"
@@ -13,7 +11,6 @@
 #include "bulkhead/rdb/file.h"
 #include "bulkhead/rdb/rdb.h"
 #include "bulkhead/resp/writer.h"
-#include "ctl-local.h"
 
 enum {
 	FOOTER_BYTES = 10,

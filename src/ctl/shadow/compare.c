@@ -7,7 +7,6 @@
 
 #include "bulkhead/base/hash.h"
 #include "bulkhead/base/num.h"
-#include "bulkhead/resp/writer.h"
 
 enum { FLOAT_TEXT_MAX = 64 };
 

@@ -1,7 +1,6 @@
 #include "shadow/shadow-local.h"
 
 #include "bulkhead/base/clock.h"
-#include "bulkhead/resp/writer.h"
 
 enum { CLOCK_SLACK_MS = 100, SUBSCRIPTION_SLACK_MS = 1000 };
 

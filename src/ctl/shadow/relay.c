@@ -5,7 +5,6 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "bulkhead/base/list.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/net/linger.h"
 

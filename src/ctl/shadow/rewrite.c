@@ -2,8 +2,6 @@
  * can be replaced by one that makes the primary's choice. */
 #include "shadow/shadow-local.h"
 
-#include "bulkhead/resp/writer.h"
-
 struct replacement {
 	uint32_t index; /* 0: none */
 	const char *text;

@@ -10,7 +10,6 @@
 #include "ctl-local.h"
 
 #include <signal.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
@@ -19,7 +18,6 @@
 
 #include "bulkhead/base/net.h"
 #include "bulkhead/base/num.h"
-#include "client.h"
 #include "shadow/shadow-local.h"
 
 enum { BUFFER_DEFAULT = 64 << 20, BUFFER_MIN = 64 << 10, OPEN_FILES_MAX = 1 << 20 };

@@ -15,7 +15,6 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/resp/writer.h"
 #include "bulkhead/search/schema/arguments.h"
-#include "ctl-local.h"
 #include "unsent/unsent-local.h"
 
 enum { TIMEOUT_MS = 60000, REDIRECTS_MAX = 5 };

@@ -15,7 +15,6 @@
 #include "bulkhead/ipc/admin.h"
 #include "bulkhead/ipc/unsent.h"
 #include "bulkhead/log/names.h"
-#include "ctl-local.h"
 #include "unsent/unsent-local.h"
 
 static const char usage[] =

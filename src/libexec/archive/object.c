@@ -1,5 +1,3 @@
-#include "archive-local.h"
-
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>

@@ -10,7 +10,6 @@
 #include <string.h>
 #include <sysexits.h>
 
-#include "archive-local.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/tls/digest.h"

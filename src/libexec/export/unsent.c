@@ -14,8 +14,6 @@
  * Invariant: unless unsent_export() returns false, the file has every unsent write.
  */
 #include <errno.h>
-#include <fcntl.h>
-#include <string.h>
 #include <sys/param.h>
 #include <sysexits.h>
 

@@ -17,7 +17,6 @@
  */
 #include "bulkhead/mesh/table.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
 
 #include "bulkhead/base/num.h"

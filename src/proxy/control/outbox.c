@@ -7,10 +7,8 @@
 #include "control/outbox.h"
 
 #include <errno.h>
-#include <ev.h>
 #include <string.h>
 
-#include "bulkhead/base/list.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/ipc/procfd.h"

@@ -16,7 +16,6 @@
 #include "bulkhead/resp/writer.h"
 #include "budget.h"
 #include "multi/transaction-local.h"
-#include "multi/transaction.h"
 #include "pubsub/pubsub.h"
 #include "reply/reply.h"
 #include "stats/stats.h"

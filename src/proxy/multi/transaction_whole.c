@@ -1,7 +1,6 @@
 /* A transaction that has arrived whole, and needs one shard, is sent without being queued. */
 #include "multi/transaction-local.h"
 
-#include "bulkhead/base/buf.h"
 #include "budget.h"
 #include "reply/reply.h"
 #include "routing/routing.h"

@@ -34,7 +34,6 @@
 #include "reply/reply.h"
 #include "routing/routing.h"
 #include "session/session.h"
-#include "util/util.h"
 
 #define LATE "ERR the shards do not answer: the keys may be on both servers"
 #define LOST "ERR a shard restarted before it sent its keys, try again"

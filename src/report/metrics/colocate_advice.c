@@ -11,7 +11,6 @@
 
 #include <ctype.h>
 
-#include "bulkhead/base/buf.h"
 #include "bulkhead/base/cluster_mode.h"
 #include "bulkhead/base/mem.h"
 #include "bulkhead/ipc/admin.h"

@@ -5,7 +5,6 @@
 
 #include "bulkhead/command/table.h"
 #include "bulkhead/info/error_codes.h"
-#include "bulkhead/metrics/snapshot.h"
 
 #include "report-local.h"
 

@@ -5,7 +5,6 @@
 #include "container/dict-local.h"
 
 #include "bulkhead/base/panic.h"
-#include "bulkhead/store/keyspace.h"
 #include "bulkhead/store/replicated.h"
 #include "keyspace/value-local.h"
 

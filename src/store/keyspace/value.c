@@ -1,5 +1,4 @@
 /* Values of all types: from the type and encoding to the functions that know them. Worker only. */
-#include "keyspace/value-local.h"
 
 #include "bulkhead/base/panic.h"
 #include "bulkhead/store/tx.h"

@@ -13,8 +13,6 @@
  */
 #include "replication/dot_array.h"
 
-#include <string.h>
-
 #include "bulkhead/store/arena.h"
 #include "bulkhead/store/tx.h"
 #include "bulkhead/store/vector.h"

@@ -14,7 +14,6 @@
  *
  * Panics: a touch outside the shard's memory or outside a transaction; outside of tx_try() also an
  * exhausted undo area. */
-#include "bulkhead/store/tx.h"
 
 #include <setjmp.h>
 

@@ -6,7 +6,6 @@
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/log.h"
-#include "bulkhead/supervisor/service.h"
 
 static uint32_t dialer_generation; /* of the gossip process that has the dialer's socket */
 

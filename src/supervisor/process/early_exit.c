@@ -8,7 +8,6 @@
  *
  * So does a core dump. The panic mark is its hint, and proc_is_dumping_core() the proof.
  */
-#include "process/early_exit.h"
 
 #include <fcntl.h>
 #include <sys/wait.h>
@@ -16,9 +15,7 @@
 
 #include "bulkhead/base/log.h"
 #include "bulkhead/supervisor/proc.h"
-#include "bulkhead/supervisor/service.h"
 
-#include "supervisor.h"
 #include "process/process-local.h"
 
 /* A thread in disk I/O exits only when that is done, so the interval grows. */

@@ -5,7 +5,6 @@
  */
 #include "process/process-local.h"
 
-#include <signal.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/syscall.h>

@@ -6,7 +6,6 @@
  * Invariant: a child is in `running` exactly while it has a pid and a pidfd. Such a process has not
  * been reaped, so a signal to its pid cannot reach another process.
  */
-#include "bulkhead/supervisor/service.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -12,7 +12,6 @@
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/ipc/region.h"
-#include "bulkhead/ipc/searchpage.h"
 #include "bulkhead/supervisor/disk.h"
 
 #include "admin/admin-local.h"

@@ -1,5 +1,3 @@
-#include "shm/nodepage.h"
-
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>

@@ -1,6 +1,5 @@
 /* Each set has its own names, so the store can hold two. The node page says which of them the next
  * supervisor takes over; it discards the other. */
-#include "bulkhead/supervisor/shards.h"
 
 #include <errno.h>
 #include <fcntl.h>

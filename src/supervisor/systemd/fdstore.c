@@ -2,11 +2,9 @@
 #include "bulkhead/supervisor/fdstore.h"
 
 #include <errno.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "bulkhead/base/io.h"

@@ -2,8 +2,6 @@
  * the setting `save`, which counts the changes of all shards. Shard 0 decides about that, and calls
  * the others by a word in its page. */
 #include "bulkhead/base/atomic.h"
-#include "bulkhead/base/settings.h"
-#include "bulkhead/command/exec.h"
 #include "checkpoint/saver-local.h"
 #include "crossshard/crossshard.h"
 #include "worker.h"

@@ -5,7 +5,6 @@
  * each LEDGER_STEP_BYTES, and the ceiling is then lowered by what other processes have booked. So
  * the workers together pass a line by at most one step and one small request each.
  */
-#include "memory/claim.h"
 
 #include <sys/param.h>
 

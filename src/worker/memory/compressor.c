@@ -5,7 +5,6 @@
  * pass also takes a sample, a trainer makes one of it, and a second pass moves all values to it.
  * So a shard normally has one dictionary, and for a while two. A full shard may have to keep more.
  */
-#include "memory/compressor.h"
 
 #include <sys/param.h>
 #include <time.h>
@@ -14,7 +13,6 @@
 #include "bulkhead/base/log.h"
 #include "bulkhead/store/memory.h"
 #include "bulkhead/store/tx.h"
-#include "bulkhead/store/upkeep.h"
 #include "worker.h"
 
 enum {

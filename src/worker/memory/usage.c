@@ -3,7 +3,6 @@
  * Usage is published before replies and read after requests arrive, so a command sees the memory
  * that any acknowledged command took or freed. Concurrent writers can exceed a limit by
  * REFRESH_BYTES and one request each. */
-#include "memory/usage.h"
 
 #include "bulkhead/base/clock.h"
 #include "bulkhead/base/num.h"

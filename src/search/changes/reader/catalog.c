@@ -16,7 +16,6 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/num.h"
 #include "reader/reader-local.h"
-#include "changes.h"
 
 static int compare_ids(const void *a, const void *b)
 {

@@ -8,7 +8,6 @@
 
 #include "bulkhead/base/mem.h"
 #include "bulkhead/base/num.h"
-#include "text/text.h"
 
 struct query_parameter {
 	struct arg name, value;

@@ -10,7 +10,6 @@
 #include "bulkhead/base/bytes.h"
 #include "bulkhead/base/fault.h"
 #include "text/index-local.h"
-#include "text/text.h"
 
 enum {
 	VALUE_DISTANCE = 100, /* between the values of one field, so that no phrase spans two */

@@ -3,7 +3,6 @@
 #include <sys/param.h>
 
 #include "text/index-local.h"
-#include "text/text.h"
 
 /* Single precision gives the same digits as Redis, which clients' tests compare. */
 #define K1 1.2F

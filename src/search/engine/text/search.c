@@ -4,7 +4,6 @@
  * A word has up to three terms, whose scores add up: itself, its stem as a stem, and its stem as a
  * word. A pattern can have many, so it keeps them in a heap, and it scores as the best of them.
  */
-#include "text/text.h"
 
 #include <sys/param.h>
 

@@ -1,5 +1,4 @@
 /* Reads edits from untrusted bytes, or from a value. Pure. */
-#include "types/filter/store/edit.h"
 
 #include "types/bloom/store/bloom.h"
 #include "types/cms/store/cms.h"

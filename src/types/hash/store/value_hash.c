@@ -8,7 +8,6 @@
 #include "types/common/store/methods.h"
 #include "reclaim/defrag-local.h"
 #include "bulkhead/store/dots.h"
-#include "replication/dots-local.h"
 
 /* ---- digests and effects: the same for all encodings ---- */
 

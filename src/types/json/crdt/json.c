@@ -2,7 +2,6 @@
 
 #include "bulkhead/json/print.h"
 #include "bulkhead/store/notify.h"
-#include "object/object-local.h"
 #include "types/json/crdt/document-local.h"
 
 static void drop_metadata(struct object *o)

@@ -11,7 +11,6 @@
 #include "bulkhead/json/print.h"
 #include "bulkhead/store/notify.h"
 #include "cell/cell-local.h"
-#include "object/object-local.h"
 #include "types/json/crdt/document-local.h"
 
 /* SET and ADD differ only in their keyspace event. */

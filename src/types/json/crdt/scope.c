@@ -1,7 +1,6 @@
 /* Finds the records and the data of one value, which is visible or lies in a loser. */
 #include <inttypes.h>
 
-#include "object/object-local.h"
 #include "types/json/crdt/document-local.h"
 
 static struct json_key open_key(struct shard *sh, unsigned db, const struct key *key)

@@ -16,7 +16,6 @@
 #include "bulkhead/json/number.h"
 #include "bulkhead/json/parse.h"
 #include "bulkhead/json/print.h"
-#include "object/object-local.h"
 #include "object/stamps.h"
 #include "types/json/crdt/document-local.h"
 

@@ -7,7 +7,6 @@
 #include "keyspace/mutate-local.h"
 #include "types/common/store/methods.h"
 #include "bulkhead/store/dots.h"
-#include "replication/dots-local.h"
 
 static bool digest_member(struct set_member *m, void *arg)
 {

@@ -6,8 +6,6 @@
  * value: stream mutators emit an effect only when the value is consistent again.
  */
 #include "bulkhead/store/notify.h"
-#include "object/object-local.h"
-#include "object/object.h"
 #include "replica-local.h"
 #include "types/stream/crdt/stream-local.h"
 #include "types/zset/store/zset.h"

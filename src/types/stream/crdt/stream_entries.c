@@ -15,7 +15,6 @@
 #include "bulkhead/base/fault.h"
 #include "bulkhead/base/panic.h"
 #include "cell/cell-local.h"
-#include "object/object-local.h"
 #include "types/stream/crdt/stream-local.h"
 
 /* An insertion in the middle saves up to a node for undo. A state merge that needs more of them

@@ -26,7 +26,6 @@
  */
 #include "bulkhead/base/fault.h"
 #include "bulkhead/crdt/delta.h"
-#include "object/object-local.h"
 #include "types/hash/store/mutate_hash.h"
 #include "types/stream/crdt/stream-local.h"
 #include "types/zset/store/zset.h"

@@ -8,7 +8,6 @@
  *
  * The heads are a string in meta_db, encoded as in a state: (dot u64 | head) by ascending dot.
  */
-#include "object/object-local.h"
 #include "types/stream/crdt/stream-local.h"
 
 static struct stream_head *heads_of(const struct buf *b)

@@ -11,7 +11,6 @@
  *   limits   dot u64 | duration varint | size varint
  *   register limits …, by ascending dot
  */
-#include "object/object-local.h"
 #include "types/stream/crdt/stream-local.h"
 #include "types/stream/store/stream_idmp.h"
 

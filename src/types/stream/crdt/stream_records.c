@@ -18,7 +18,6 @@
 #include "bulkhead/base/fault.h"
 #include "bulkhead/base/hash.h"
 #include "bulkhead/effect/effect.h"
-#include "object/object-local.h"
 #include "types/hash/store/mutate_hash.h"
 #include "types/stream/crdt/stream-local.h"
 

@@ -2,7 +2,6 @@
  *
  * A stream is built aside, entry by entry and with nodes of its own, and given to the key when all
  * of it was found right. So what is stored is well-formed whatever the bytes were. */
-#include <string.h>
 #include <stdlib.h>
 
 #include "bulkhead/base/mem.h"

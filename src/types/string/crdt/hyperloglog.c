@@ -8,7 +8,6 @@
 #include "object/object-local.h"
 #include "types/string/command/hll.h"
 #include "types/string/crdt/patch.h"
-#include "types/string/crdt/string_cell.h"
 
 enum { REGISTER_BITS = 6, REGISTER_BYTES = 3 };
 /* Up to these lengths, a list raises a dense value without a copy; without unpacking it. */

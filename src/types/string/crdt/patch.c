@@ -11,7 +11,6 @@
 #include "object/object-local.h"
 #include "replica-local.h"
 #include "types/string/crdt/ranges.h"
-#include "types/string/crdt/string_cell.h"
 #include "types/string/crdt/witness.h"
 
 void patch_put_bits(struct buf *out, uint64_t from, uint64_t to)

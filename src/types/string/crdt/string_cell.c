@@ -7,8 +7,6 @@
 #include "bulkhead/base/num.h"
 #include "bulkhead/base/panic.h"
 #include "cell/cell.h"
-#include "cell/cell-local.h"
-#include "object/object-local.h"
 #include "object/stamps.h"
 #include "replica-local.h"
 #include "types/string/crdt/hyperloglog.h"

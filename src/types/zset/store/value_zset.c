@@ -9,7 +9,6 @@
 #include "types/common/store/methods.h"
 #include "reclaim/defrag-local.h"
 #include "bulkhead/store/dots.h"
-#include "replication/dots-local.h"
 
 /* Buckets of a dict by its members: it splits at 9 a bucket. */
 enum { MEMBERS_PER_BUCKET = 9 };
