@@ -9,8 +9,6 @@
 #include "object/object.h"
 #include "replica-local.h"
 
-struct replica;
-
 /* ---- collection.c ---- */
 
 /* Hashes, sets and sorted sets: a cell per element. An element's dot is stored with it

@@ -8,8 +8,6 @@
 #include "bulkhead/crdt/round.h"
 #include "worker.h"
 
-struct fence_words;
-
 /* ---- attach.c ---- */
 
 /* Control messages from the supervisor: segments, doorbells, settings, proxy deaths. */

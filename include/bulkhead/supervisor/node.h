@@ -29,7 +29,6 @@ enum { TICK_MS = 200 };
 
 struct node;
 struct shard_hooks;
-struct shardpage;
 
 enum {
 	/* port, tls-port, sentinel-port and primary-port; unixsocket and that of bulkheadctl */

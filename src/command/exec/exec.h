@@ -6,8 +6,6 @@
 #include "bulkhead/command/exec.h"
 #include "bulkhead/store/watch.h"
 
-struct exec;
-
 /* ---- delegation.c ---- */
 
 /* Which multi-shard commands a coordinator leaves to a participant (command/coordinator.h). */

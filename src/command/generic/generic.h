@@ -10,10 +10,6 @@
 #include "bulkhead/store/memory.h"
 #include "exec/exec-local.h"
 
-struct buf;
-struct entry;
-struct exec;
-
 /* ---- dump.c ---- */
 
 /* What DUMP answers. */

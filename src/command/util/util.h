@@ -10,7 +10,6 @@
 #include "bulkhead/store/entry.h"
 #include "exec/exec-local.h"
 
-struct exec;
 struct kept_text_block;
 
 /* ---- collection_scan.c ---- */

@@ -30,7 +30,6 @@
 #include "bulkhead/log/reader.h"
 #include "manifest.h"
 
-struct buf;
 struct place;
 
 /* ---- place.c ---- */

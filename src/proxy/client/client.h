@@ -8,9 +8,6 @@
 #include "bulkhead/tls/session.h"
 #include "proxy.h"
 
-struct accepted;
-struct client;
-
 /* ---- client.c ---- */
 
 /* Client connections: reading, parsing and running their commands. */

@@ -11,10 +11,7 @@
 #include "multi/forecast.h"
 #include "proxy.h"
 
-struct buf;
-struct client;
 struct latency_series;
-struct pending;
 
 /* ---- commands ---- */
 

@@ -19,8 +19,6 @@
 #include "bulkhead/ipc/control.h"
 #include "proxy.h"
 
-struct client;
-
 enum {
 	RELAY_CHUNK_BYTES = 60 << 10,     /* of one message */
 	RELAY_PATIENCE_MS = 5000,         /* as the supervisor has with a change of settings */

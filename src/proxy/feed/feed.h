@@ -6,10 +6,6 @@
 #include "bulkhead/feed/reader.h"
 #include "proxy.h"
 
-struct arg;
-struct client;
-struct pending;
-
 /* ---- cuts.c ---- */
 
 /* Asks the shards for cuts of the feed, one request at a time.

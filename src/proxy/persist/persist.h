@@ -14,9 +14,7 @@
 #include "bulkhead/resp/writer.h"
 #include "reply/output.h"
 
-struct buf;
 struct client;
-struct control_message;
 
 /* ---- export.c ---- */
 

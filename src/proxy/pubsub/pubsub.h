@@ -16,9 +16,6 @@
 #include "util/util.h"
 
 struct audience;
-struct client;
-struct relay_question;
-struct shard_link;
 struct shared;
 struct subscription;
 

@@ -8,7 +8,6 @@
 
 #include "proxy.h"
 
-struct client;
 struct forecast;
 
 /* ---- session.c ---- */

@@ -13,10 +13,6 @@
 #include "bulkhead/ipc/link_layout.h"
 #include "proxy.h"
 
-struct client;
-struct command;
-struct pending;
-struct relay_question;
 struct slow_sender;
 
 /* ---- stats.c ---- */

@@ -9,7 +9,6 @@
 #include "supervisor.h"
 
 struct admin_client;
-struct audit_event;
 struct cluster_command;
 struct restart_job;
 

@@ -6,8 +6,6 @@
 
 #include "worker.h"
 
-struct worker;
-
 /* ---- budget.c ---- */
 
 /* This shard's share of the node's memory. */

@@ -13,12 +13,7 @@
 #include "bulkhead/store/tx.h"
 #include "worker.h"
 
-struct exec;
 struct mesh_routes;
-struct request_head;
-struct schema;
-struct settings;
-struct worker;
 
 /* ---- blob.c ---- */
 

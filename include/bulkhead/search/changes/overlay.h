@@ -23,7 +23,6 @@
 #include "bulkhead/store/catalog.h"
 
 struct entry;
-struct shard;
 
 enum overlay_kind {
 	OVERLAY_ABSENT,

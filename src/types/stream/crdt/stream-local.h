@@ -7,7 +7,6 @@
 #include "types/stream/store/mutate_stream.h"
 #include "object/object-local.h"
 
-struct digest;
 struct stream_idmp_facts;
 
 /* Keys in HIDDEN_DERIVED. The numbers are part of files. */

@@ -9,8 +9,6 @@
 #include "bulkhead/store/mutate.h"
 #include "types/stream/store/stream.h"
 
-struct buf;
-
 struct stream_edit {
 	struct shard *sh;
 	const struct key *key;

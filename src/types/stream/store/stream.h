@@ -29,7 +29,6 @@
 #include "bulkhead/store/otree.h"
 #include "bulkhead/store/pack.h"
 
-struct buf;
 struct stream_idmp;
 
 /* Most bytes of names and values of one entry, as elements: what an effect can carry. */
