@@ -6,6 +6,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "bulkhead/base/io.h"
+
 int newfile_open(struct newfile *f, const char *path, const char *mark)
 {
 	if (snprintf(f->path, sizeof(f->path), "%s", path) >= PATH_MAX ||
@@ -21,15 +23,11 @@ static int sync_directory(const char *path)
 {
 	char dir[PATH_MAX];
 	const char *slash = strrchr(path, '/');
-	int fd, error;
+	int fd;
 
 	snprintf(dir, sizeof(dir), "%.*s", slash ? (int)(slash - path) + 1 : 1, slash ? path : ".");
 	fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	if (fd < 0)
-		return -errno;
-	error = fsync(fd) == 0 ? 0 : -errno;
-	close(fd);
-	return error;
+	return fd < 0 ? -errno : io_sync_and_close(fd, 0);
 }
 
 int newfile_keep(struct newfile *f)

@@ -90,11 +90,8 @@ bool loader_wal_is_unused(int dir_fd)
 int loader_wal_sync_directory(int dir_fd)
 {
 	const int fd = openat(dir_fd, LOG_DIR, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	const int err = fd >= 0 && fsync(fd) == 0 ? 0 : -errno;
 
-	if (fd >= 0)
-		close(fd);
-	return err;
+	return fd < 0 ? -errno : io_sync_and_close(fd, 0);
 }
 
 static int set_mark(int dir_fd, const char *path)

@@ -38,14 +38,11 @@ static void path_of(struct place *p, const char *name, char path[PATH_MAX])
 static int sync_parent(const char *path)
 {
 	char parent[PATH_MAX];
-	int fd, err;
+	int fd;
 
 	snprintf(parent, sizeof(parent), "%.*s", (int)(strrchr(path, '/') - path), path);
 	fd = open(parent, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	err = fd < 0 || fsync(fd) != 0 ? -errno : 0;
-	if (fd >= 0)
-		close(fd);
-	return err;
+	return fd < 0 ? -errno : io_sync_and_close(fd, 0);
 }
 
 /* The directories that the path leads through, below the archive's own: that has to be there, or

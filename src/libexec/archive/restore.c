@@ -15,6 +15,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "bulkhead/base/io.h"
 #include "bulkhead/base/log.h"
 #include "bulkhead/base/panic.h"
 #include "bulkhead/ipc/admin.h"
@@ -320,9 +321,7 @@ static void finish_log(const struct download *j, const struct restored *log)
 		err = wal_write_rule(&wal_disk, &file);
 	if (err == 0)
 		err = wal_write_head(&wal_disk, &file, log->shard, log->shards);
-	if (err == 0 && fsync(log->fd) != 0)
-		err = -errno;
-	close(log->fd);
+	err = io_sync_and_close(log->fd, err);
 	snprintf(name, sizeof(name), "shard-%u", log->shard);
 	dir = openat(j->new_dir, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC | O_NOFOLLOW);
 	if (err == 0)

@@ -36,11 +36,8 @@ static int remove_file(const char *name)
 	if (unlink(name) != 0)
 		return errno == ENOENT ? 0 : -errno;
 	const int dir = open(".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	const int err = dir >= 0 && fsync(dir) == 0 ? 0 : -errno;
 
-	if (dir >= 0)
-		close(dir);
-	return err;
+	return dir < 0 ? -errno : io_sync_and_close(dir, 0);
 }
 
 /* Inode numbers are reused at once, so the time of creation is better where there is one. */
