@@ -72,11 +72,6 @@ static struct buf own;
 static uint64_t own_generation;
 static unsigned own_flags;
 
-static struct slice slice_of_text(const char *text)
-{
-	return (struct slice){ (const uint8_t *)text, strlen(text) };
-}
-
 /* ---- this node's profile ---- */
 
 static void put_setting(const struct settings *s, enum settings_id id, struct buf *out)
@@ -84,11 +79,12 @@ static void put_setting(const struct settings *s, enum settings_id id, struct bu
 	char scratch[SETTINGS_VALUE_MAX];
 	const char *text = config_value(s, id, scratch);
 	/* For this setting, `auto` gives different values on nodes that are otherwise equal. */
-	const struct slice value = slice_of_text(id == SETTING_ID_replicate_users ? scratch : text);
+	const struct slice value =
+		slice_of_string(id == SETTING_ID_replicate_users ? scratch : text);
 	const uint16_t digest = (uint16_t)hash_xxh3(value.ptr, value.len);
 	const struct slice hidden = { (const uint8_t *)&digest, sizeof(digest) };
 
-	wire_put_bytes(out, slice_of_text(settings_name(id)));
+	wire_put_bytes(out, slice_of_string(settings_name(id)));
 	wire_put_bytes(out, settings_flags(id) & SETTING_SENSITIVE ? hidden : value);
 }
 
@@ -104,7 +100,7 @@ static uint64_t digest_user(const struct users_entry *user)
 		const size_t len = (size_t)((blank ? blank + 1 : end) - at);
 
 		if (at[0] == '#' ||
-		    slice_equals((struct slice){ at, len }, slice_of_text("nopass "))) {
+		    slice_equals((struct slice){ at, len }, slice_of_string("nopass "))) {
 			hash_xxh3_pair(user->name.ptr, user->name.len, at, len, hash);
 			passwords += hash[0];
 		} else {
@@ -314,10 +310,10 @@ bool profile_flags(uint32_t node_id, unsigned *ret)
 bool profile_has_setting(uint32_t node_id, enum settings_id id, const char *value)
 {
 	const struct definition_notice *n = registers_find(DEFINITION_PROFILE, name_of(&node_id));
-	const struct slice name = slice_of_text(settings_name(id));
+	const struct slice name = slice_of_string(settings_name(id));
 
-	return n &&
-	       slice_equals(find_pair(decode(n->body).settings, name).value, slice_of_text(value));
+	return n && slice_equals(find_pair(decode(n->body).settings, name).value,
+				 slice_of_string(value));
 }
 
 void profile_compare(uint32_t node_id, struct profile_differences *ret)
