@@ -131,11 +131,6 @@ static void count_syncs(struct mesh *m, struct peer_link *l)
 
 /* ---- offsets ---- */
 
-static bool is_replica(const struct mesh *m)
-{
-	return has_sole_primary(m) && !is_primary(m, 0);
-}
-
 static void advance(struct mesh *m)
 {
 	struct offsets *o = &m->offsets;
@@ -144,9 +139,9 @@ static void advance(struct mesh *m)
 		positions += load_acquire(&m->channel[i].page->replica.committed);
 	o->highest = num_max(o->highest, o->own.value);
 	/* Positions can go back when a shard gets new memory. */
-	if (is_replica(m) || (int64_t)(o->own.base + positions - o->highest) < 0)
+	if (follows_sole_primary(m) || (int64_t)(o->own.base + positions - o->highest) < 0)
 		o->own.base = o->highest - positions;
-	if (!is_replica(m))
+	if (!follows_sole_primary(m))
 		o->own.value = o->own.base + positions;
 }
 

@@ -568,6 +568,11 @@ static inline bool has_sole_primary(const struct mesh *m)
 	return m->primary.is_on && !m->primary.is_spread;
 }
 
+static inline bool follows_sole_primary(const struct mesh *m)
+{
+	return has_sole_primary(m) && !is_primary(m, 0);
+}
+
 /* Returns true if this node takes writes from the peer: in strong mode, only from its primary. */
 static inline bool takes_writes_from(const struct mesh *m, const struct peer_link *l)
 {

@@ -11,17 +11,12 @@
 
 enum { WAIT_US = 10 * 1000 };
 
-static bool waits_for_tick(const struct mesh *m)
-{
-	return has_sole_primary(m) && !is_primary(m, 0);
-}
-
 void batching_note_deltas(const struct mesh *m, struct peer_link *l)
 {
 	struct link_batching *b = &l->batching;
 	if (b->deltas_us == m->now.mono_us)
 		return;
-	const uint64_t wait_us = waits_for_tick(m) ? TICK_US : WAIT_US;
+	const uint64_t wait_us = follows_sole_primary(m) ? TICK_US : WAIT_US;
 	b->is_steady = elapsed_us(m, b->deltas_us) <= wait_us + wait_us / 5; /* wake-ups are late */
 	b->deltas_us = m->now.mono_us;
 }
@@ -34,7 +29,7 @@ uint64_t mesh_batches_until_us(const struct mesh *m, const struct mesh_stream *s
 	/* A repair is a series of round trips. */
 	if (!m->primary.host.has_no_readers || ack_is_urgent(m) || !partset_is_empty(&m->repairing))
 		return 0;
-	if (waits_for_tick(m))
+	if (follows_sole_primary(m))
 		return l->batching.deltas_us >= m->ticked_us ? m->tick_us : 0;
 	return elapsed_us(m, l->batching.deltas_us) < WAIT_US ? l->batching.deltas_us + WAIT_US : 0;
 }
