@@ -73,7 +73,7 @@ static const char *find_fault(struct worker *w, bool *ret_rolled_back)
 	*ret_rolled_back = recovery == TX_RECOVERY_ROLLED_BACK;
 	backlog_publish(&w->shard); /* a handover waits for it */
 	log_finish_predecessor(w);
-	(void)keyspace_verify_with_progress(&w->shard, blob_visit_all, show_progress, w, &why);
+	(void)keyspace_verify(&w->shard, blob_visit_all, show_progress, w, &why);
 	return why;
 }
 

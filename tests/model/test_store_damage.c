@@ -156,7 +156,8 @@ static enum outcome judge(void)
 {
 	uint8_t now[KEYSPACE_DIGEST_BYTES];
 	const char *why = NULL;
-	if (!arena_attach(&h.sh, h.sh.arena, h.arena_bytes) || !keyspace_verify(&h.sh, NULL, &why))
+	if (!arena_attach(&h.sh, h.sh.arena, h.arena_bytes) ||
+	    !keyspace_verify(&h.sh, NULL, NULL, NULL, &why))
 		return DETECTED;
 	keyspace_digest(&h.sh, KEYSPACE_ALL_DBS, now);
 	return memcmp(now, digest, sizeof(now)) == 0 ? HARMLESS : CHANGED;

@@ -338,7 +338,7 @@ END_TEST
 		__typeof__(place) good_ = (place); \
 		const char *why_ = ""; \
 		(place) = (value); \
-		ck_assert(!keyspace_verify(&store.sh, NULL, &why_)); \
+		ck_assert(!keyspace_verify(&store.sh, NULL, NULL, NULL, &why_)); \
 		ck_assert_msg(strstr(why_, reason) != NULL, "%s", why_); \
 		(place) = good_; \
 		keys_verify(&store); \

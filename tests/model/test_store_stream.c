@@ -229,7 +229,8 @@ static void check_group(const struct stream *s, unsigned number)
 static void check(void)
 {
 	const char *why = "";
-	ck_assert_msg(keyspace_verify(&store.sh, NULL, &why), "seed %" PRIu64 ": %s", seed, why);
+	ck_assert_msg(keyspace_verify(&store.sh, NULL, NULL, NULL, &why), "seed %" PRIu64 ": %s",
+		      seed, why);
 	ck_assert_msg((entry() != NULL) == model.exists, "seed %" PRIu64, seed);
 	if (!model.exists)
 		return;

@@ -147,7 +147,8 @@ static void check(void)
 	unsigned order[MEMBERS], n = sorted(order);
 	const char *why = "";
 	double score;
-	ck_assert_msg(keyspace_verify(&store.sh, NULL, &why), "seed %" PRIu64 ": %s", seed, why);
+	ck_assert_msg(keyspace_verify(&store.sh, NULL, NULL, NULL, &why), "seed %" PRIu64 ": %s",
+		      seed, why);
 	ck_assert((e == NULL) == (n == 0));
 	if (e == NULL)
 		return;

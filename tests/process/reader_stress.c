@@ -392,7 +392,7 @@ static void verify_end(void)
 	map_shard(true);
 	BH_ASSERT(arena_attach(&sh, sh.arena, ARENA_BYTES));
 	BH_ASSERT(tx_recover(&sh, true) != TX_RECOVERY_CORRUPT);
-	if (!keyspace_verify(&sh, NULL, &why))
+	if (!keyspace_verify(&sh, NULL, NULL, NULL, &why))
 		panic("keyspace_verify: %s", why);
 }
 

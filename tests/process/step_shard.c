@@ -296,7 +296,7 @@ void shard_verify(const struct shard *sh, const char *when)
 {
 	const char *why = "";
 
-	if (!keyspace_verify(sh, NULL, &why))
+	if (!keyspace_verify(sh, NULL, NULL, NULL, &why))
 		panic("%s: %s", when, why);
 	if ((atomic_load_explicit(&sh->page->seq, memory_order_relaxed) & 1) != 0)
 		panic("%s: readers are locked out", when);

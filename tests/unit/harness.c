@@ -181,6 +181,7 @@ void harness_verify(struct harness *h)
 {
 	const char *why = "";
 	uint64_t blocks, bytes;
-	if (!keyspace_verify(&h->sh, NULL, &why) || !arena_verify(&h->sh, &blocks, &bytes, &why))
+	if (!keyspace_verify(&h->sh, NULL, NULL, NULL, &why) ||
+	    !arena_verify(&h->sh, &blocks, &bytes, &why))
 		panic("shard %u: %s", h->sh.index, why);
 }

@@ -35,7 +35,7 @@ static inline void keys_open(struct store *s)
 static inline void keys_verify(const struct store *s)
 {
 	const char *why = "";
-	ck_assert_msg(keyspace_verify(&s->sh, NULL, &why), "keyspace_verify: %s", why);
+	ck_assert_msg(keyspace_verify(&s->sh, NULL, NULL, NULL, &why), "keyspace_verify: %s", why);
 }
 
 static inline void keys_close(struct store *s)

@@ -147,7 +147,7 @@ END_TEST
 static void assert_damaged(const char *expected)
 {
 	const char *why = NULL;
-	ck_assert(!keyspace_verify(&store.sh, NULL, &why));
+	ck_assert(!keyspace_verify(&store.sh, NULL, NULL, NULL, &why));
 	ck_assert_msg(strstr(why, expected) != NULL, "found '%s' instead of '%s'", why, expected);
 }
 
@@ -170,9 +170,9 @@ START_TEST(test_verify_blocks)
 	extra = arena_alloc(&store.sh, 100);
 	tx_commit(&store.sh);
 	assert_damaged("nobody owns");
-	ck_assert(keyspace_verify(&store.sh, name_extra, &why));
+	ck_assert(keyspace_verify(&store.sh, name_extra, NULL, NULL, &why));
 	extra = find(&store, 0, "key:1");
-	ck_assert(!keyspace_verify(&store.sh, name_extra, &why));
+	ck_assert(!keyspace_verify(&store.sh, name_extra, NULL, NULL, &why));
 	ck_assert_str_eq(why, "a block with two owners");
 	tx_begin(&store.sh);
 	tx_lock_partition(&store.sh, key_of("key:2").partition);

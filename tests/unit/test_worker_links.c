@@ -173,7 +173,7 @@ START_TEST(a_key_of_another_shard_is_rejected)
 	ck_assert_uint_eq(w.page->stats.error_replies, 1);
 	ck_assert(has("{b}1"));
 	ck_assert_uint_eq(keyspace_count(&w.shard, 0), 2);
-	ck_assert(keyspace_verify(&w.shard, NULL, &(const char *){ NULL }));
+	ck_assert(keyspace_verify(&w.shard, NULL, NULL, NULL, &(const char *){ NULL }));
 }
 END_TEST
 
@@ -216,7 +216,7 @@ START_TEST(any_key_counts_and_nothing_stays)
 		ck_assert_uint_eq(w.page->stats.rollbacks, rollbacks + 1);
 		w.links[0].is_accused = false;
 	}
-	ck_assert(keyspace_verify(&w.shard, NULL, &(const char *){ NULL }));
+	ck_assert(keyspace_verify(&w.shard, NULL, NULL, NULL, &(const char *){ NULL }));
 }
 END_TEST
 

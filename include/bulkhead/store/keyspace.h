@@ -145,11 +145,10 @@ typedef void (*keyspace_others_fn)(const struct shard *sh,
  * the shardpage, and that reachable blocks are exactly the allocator's live blocks (nothing leaked,
  * nothing doubly owned). `others` (may be NULL) names the blocks that are not the keyspace's, such
  * as unread replies. Trusts nothing it reads, so a damaged arena gives false with a static reason,
- * not a crash. Not in a transaction. Takes time in proportion to the data. */
-bool keyspace_verify(const struct shard *sh, keyspace_others_fn others, const char **ret_why);
-/* The same for a process with a heartbeat: calls progress(arg) after every few thousand blocks. */
-bool keyspace_verify_with_progress(const struct shard *sh, keyspace_others_fn others,
-				   void (*progress)(void *arg), void *arg, const char **ret_why);
+ * not a crash. Not in a transaction. Takes time in proportion to the data. For a
+ * process with a heartbeat it calls `progress` (may be NULL) after every few thousand blocks. */
+bool keyspace_verify(const struct shard *sh, keyspace_others_fn others, void (*progress)(void *arg),
+		     void *arg, const char **ret_why);
 
 enum { KEYSPACE_DIGEST_BYTES = 20, KEYSPACE_ALL_DBS = UINT16_MAX };
 /* Digest of a value with its type and expiry (DEBUG DIGEST-VALUE). Encodings and history do not

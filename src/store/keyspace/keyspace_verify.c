@@ -577,13 +577,8 @@ static bool check_all(struct audit *a, keyspace_others_fn others, uint64_t block
 	return true;
 }
 
-bool keyspace_verify(const struct shard *sh, keyspace_others_fn others, const char **ret_why)
-{
-	return keyspace_verify_with_progress(sh, others, NULL, NULL, ret_why);
-}
-
-bool keyspace_verify_with_progress(const struct shard *sh, keyspace_others_fn others,
-				   void (*progress)(void *arg), void *arg, const char **ret_why)
+bool keyspace_verify(const struct shard *sh, keyspace_others_fn others, void (*progress)(void *arg),
+		     void *arg, const char **ret_why)
 {
 	struct audit a = { .sh = sh, .progress = progress, .progress_arg = arg };
 	uint64_t blocks, bytes;
