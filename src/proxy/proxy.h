@@ -34,10 +34,8 @@
 
 struct again;
 struct blocked;
-struct chunk;
 struct client;
 struct client_hooks;
-struct loan;
 struct mesh_routes;
 struct move;
 struct pending;

@@ -52,7 +52,6 @@ enum {
 #define WORKER_BLOB_LIMIT_TIGHT (1ull << 20) /* the first one, when the node's memory is tight */
 
 struct waiters;
-struct worker;
 
 /* A multi, or a batch's end marker, seen in a ring and not yet run. */
 struct multi_ref {

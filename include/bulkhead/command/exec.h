@@ -12,7 +12,6 @@
 #include "bulkhead/store/shard.h"
 #include "bulkhead/store/tx.h"
 
-struct key;
 struct feed_order;
 struct exec;
 

@@ -173,8 +173,6 @@ struct encoding_limits {
 			2, 20, 1, 32 \
 	}
 
-struct shard;
-
 /* What the open transaction has for subscribers; store/post.h. */
 struct post {
 	struct buf letters;

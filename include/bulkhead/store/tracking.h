@@ -20,9 +20,6 @@
 #include "bulkhead/store/dict.h"
 #include "bulkhead/store/shard.h"
 
-struct intset;
-struct key;
-
 /* A key that clients may hold. */
 struct tracked {
 	struct intset *clients; /* their ids, at least one */

@@ -7,8 +7,6 @@
 #include "bulkhead/crdt/audit.h"
 #include "object/object.h"
 
-struct prior;
-
 /* ---- digest.c ---- */
 
 /* The digest of a key's meaning: equal on all nodes that have applied the same writes to it.

@@ -39,8 +39,6 @@
 #include "bulkhead/base/colocate.h"
 #include "bulkhead/ipc/limits.h"
 
-struct buf;
-
 enum { SESSION_BYTES = 17 };   /* 16 hexadecimal digits, terminated */
 #define SESSION_COMPRESSED 'z' /* instead of the first digit: its objects are compressed */
 

@@ -16,7 +16,6 @@
 #include "util/util.h"
 
 struct audience;
-struct shared;
 struct subscription;
 
 /* ---- pubsub.c ---- */

@@ -13,8 +13,6 @@
 #include "bulkhead/ipc/link_layout.h"
 #include "proxy.h"
 
-struct slow_sender;
-
 /* ---- stats.c ---- */
 
 /* Figures: what this proxy counts. */

@@ -82,8 +82,6 @@ bool reader_count_pack(const struct read_entry *e, unsigned width, uint64_t *ret
 
 /* ---- reader_pack.c ---- */
 
-struct pack;
-
 /* A position between two elements. The offsets satisfy begin <= at <= end. */
 struct pack_cursor {
 	const uint8_t *base;

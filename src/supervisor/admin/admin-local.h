@@ -8,7 +8,6 @@
 
 #include "supervisor.h"
 
-struct admin_client;
 struct cluster_command;
 struct restart_job;
 

@@ -22,8 +22,6 @@
 #include "bulkhead/search/changes/projection.h"
 #include "bulkhead/store/catalog.h"
 
-struct entry;
-
 enum overlay_kind {
 	OVERLAY_ABSENT,
 	OVERLAY_PRESENT,

@@ -23,8 +23,6 @@ static inline unsigned search_cursor_node(int64_t id)
 					 : 0;
 }
 
-struct search_cursors;
-
 /* Uses getrandom(2), here only. All cursors together hold at most `bytes_max`. */
 struct search_cursors *search_cursors_create(uint64_t bytes_max, unsigned node_id);
 void search_cursors_destroy(struct search_cursors *table);

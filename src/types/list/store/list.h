@@ -13,7 +13,6 @@
 struct entry;
 struct list;
 struct list_node;
-struct shard;
 
 /* An element of a list. Good until the list is changed. */
 struct list_place {

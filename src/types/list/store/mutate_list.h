@@ -9,8 +9,6 @@
 #include "bulkhead/store/mutate.h"
 #include "types/list/store/list.h"
 
-struct list;
-
 struct list_edit {
 	struct shard *sh;
 	const struct key *key;

@@ -10,8 +10,6 @@
 #include "cell/cell-local.h"
 #include "object/object-local.h"
 
-struct prior;
-
 /* The first byte of an operation on a string. The last is from version 3 of the peer protocol. */
 enum string_op {
 	STRING_OP_CHANGE = KEY_OP_CHANGE,
