@@ -21,18 +21,13 @@ enum { RANDOM_SLOTS = 24, RANDOM_TRIES = 384 };
 enum { SAMPLE_BUCKETS = 8 };
 
 /* The low DICT_CURSOR_BITS bits in reverse order. */
-static uint64_t reverse(uint64_t x)
+uint64_t dict_position(uint64_t hash)
 {
-	x = __builtin_bswap64(x);
+	uint64_t x = __builtin_bswap64(hash);
 	x = (x & 0x0f0f0f0f0f0f0f0full) << 4 | (x >> 4 & 0x0f0f0f0f0f0f0f0full);
 	x = (x & 0x3333333333333333ull) << 2 | (x >> 2 & 0x3333333333333333ull);
 	x = (x & 0x5555555555555555ull) << 1 | (x >> 1 & 0x5555555555555555ull);
 	return x >> (64 - DICT_CURSOR_BITS);
-}
-
-uint64_t dict_position(uint64_t hash)
-{
-	return reverse(hash);
 }
 
 uint64_t dict_scan(const struct dict *d, uint64_t cursor, void (*visit)(void *item, void *arg),
@@ -41,7 +36,7 @@ uint64_t dict_scan(const struct dict *d, uint64_t cursor, void (*visit)(void *it
 	if (d->count == 0)
 		return 0;
 	cursor &= CURSOR_END - 1;
-	uint64_t index = dict_index_of(d->level, d->split, reverse(cursor));
+	uint64_t index = dict_index_of(d->level, d->split, dict_position(cursor));
 	bool is_split = index < d->split || index >> d->level != 0;
 	uint64_t span = CURSOR_END >> (d->level + is_split);
 	const struct dict_bucket *main = dict_bucket_at(d, index);
