@@ -74,11 +74,6 @@ static void sample(void)
 	}
 }
 
-static uint64_t grown(uint64_t now, uint64_t before)
-{
-	return now > before ? now - before : 0; /* less after CONFIG RESETSTAT */
-}
-
 static void publish_rates(void)
 {
 	struct proxy_rates *out = &proxy.page->rates;
@@ -93,9 +88,10 @@ static void publish_rates(void)
 	double seconds = (double)(last->at_ns - first->at_ns) / 1e9;
 	if (seconds <= 0)
 		return;
-	out->commands = (uint64_t)((double)grown(last->commands, first->commands) / seconds);
-	out->input_bytes = (uint64_t)((double)grown(last->input, first->input) / seconds);
-	out->output_bytes = (uint64_t)((double)grown(last->output, first->output) / seconds);
+	/* The counters are less after CONFIG RESETSTAT. */
+	out->commands = (uint64_t)((double)num_excess(last->commands, first->commands) / seconds);
+	out->input_bytes = (uint64_t)((double)num_excess(last->input, first->input) / seconds);
+	out->output_bytes = (uint64_t)((double)num_excess(last->output, first->output) / seconds);
 }
 
 /* Once a second, because it visits every client. */
