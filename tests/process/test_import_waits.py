@@ -40,3 +40,12 @@ def test_a_source_that_is_busy_or_full(make_cluster):
                               check=False, timeout=60)
     assert done.returncode == 0 and done.stderr.count("waiting for 127.0.0.1") == 3, done
     assert node.client().get("a") == "1"
+
+
+def test_a_source_that_never_answers_ends_the_import(make_cluster):
+    node = make_cluster()
+    with socket.create_server(("127.0.0.1", 0)) as source:
+        done = subprocess.run([BIN / "bulkheadctl", "--dir", node.directory, "import", "--from", f"redis://127.0.0.1:{source.getsockname()[1]}"],
+                              capture_output=True, text=True, check=False, timeout=300)
+    assert done.returncode == 69 and "no answer for 60 s" in done.stderr, done
+    assert node.client().set("a", "1")

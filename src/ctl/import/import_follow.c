@@ -324,13 +324,17 @@ static void report_unreachable(struct source *s, const char *error)
 
 static void disconnect(struct source *s)
 {
-	/* In TLS 1.3 the refusal of our certificate arrives after the handshake. */
-	if (s->tls && tls_error(s->tls)[0]) {
-		char error[sizeof(s->address) + TLS_ERROR_MAX];
+	char error[sizeof(s->address) + TLS_ERROR_MAX] = "";
 
+	/* In TLS 1.3 the refusal of our certificate arrives after the handshake. */
+	if (s->tls && tls_error(s->tls)[0])
 		snprintf(error, sizeof(error), "%s: TLS: %s", s->address, tls_error(s->tls));
+	else if (s->fd >= 0 && s->phase == PHASE_GREETING &&
+		 clock_mono_ms() - s->heard_ms > FOLLOWER_SILENCE_MS)
+		snprintf(error, sizeof(error), "%s: no answer for %d s", s->address,
+			 FOLLOWER_SILENCE_MS / 1000);
+	if (error[0])
 		report_unreachable(s, error);
-	}
 	tls_session_destroy(s->tls);
 	s->tls = NULL;
 	if (s->fd >= 0)
