@@ -8,6 +8,9 @@
 #include "state/lookup.h"
 
 enum { MOVE_MS = 5000, ACTIVATE_MS = 60000 };
+enum {
+	BUSY_MS = 450
+}; /* a peer whose worker is silent for a little longer is not ready (busy.c) */
 
 static bool parse(const struct mesh_command *c, unsigned *ret_to, bool *ret_force)
 {
@@ -63,7 +66,8 @@ static bool may_become_ready(const struct mesh *m, unsigned p, unsigned node_id)
 		return false;
 	bool is_stalled = false;
 	for (unsigned i = 0; i < l->stream->remote.shards; i++)
-		is_stalled |= l->report.shard[i].is_stalled;
+		is_stalled |= l->report.shard[i].is_stalled ||
+			      l->report.last_ms > l->report.shard[i].clock_ms + BUSY_MS;
 	return partset_has(&l->primary.stance.ready, p) ||
 	       (is_stalled && partset_has(&l->ownership.serves, p));
 }

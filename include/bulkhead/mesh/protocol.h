@@ -96,7 +96,9 @@ enum peer_type {
 	 * varint, reason u8 (plus 128 if the sending process wrote the record), since_ms varint,
 	 * instance u64. */
 	PEER_PRIMARY,
-	/* The sender's monotonic clock, and the receiver's latest or 0, as varints. */
+	/* The sender's monotonic clock, and the receiver's latest or 0, as varints. To a peer that
+	 * speaks version 5, a u8 may follow (from the lowest bit: waits for the receiver's workers,
+	 * is restarting). */
 	PEER_LEASE,
 	/* The sender's counts of crdt/subscribers.h that have changed. */
 	PEER_SUBSCRIBERS,

@@ -16,18 +16,14 @@ enum { IS_BARRED = 16, IS_HIDDEN = 32, HAS_PRIORITY = 64, IS_RESHARDING = 128 };
 enum { IS_AUTHOR = 128 };             /* added to a record's reason */
 enum { REELECTION_US = 3500 * 1000 }; /* more than any election timeout */
 
-/* A node lists itself among its suspects for `awaits_workers`. Release 0.4.0 ignores that entry. */
-static void put_stance(struct buf *out, const struct stance *s, unsigned node_id)
+static void put_stance(struct buf *out, const struct stance *s)
 {
-	struct nodeset suspects = s->suspects;
-	if (s->awaits_workers)
-		nodeset_add(&suspects, node_id);
 	partset_put(out, &s->ready);
 	partset_put(out, &s->writing);
 	wire_put_varint(out, s->request.number);
 	wire_put_varint(out, s->request.from);
 	wire_put_varint(out, s->request.to);
-	nodeset_put(out, &suspects);
+	nodeset_put(out, &s->suspects);
 }
 
 static void put_records(const struct mesh *m, struct buf *out)
@@ -76,7 +72,7 @@ void announce_update(struct mesh *m)
 		wire_put_varint(&next, s->preferences.priority);
 	if (mode->has_primary) {
 		wire_put_varint(&next, m->ownership.endpoint.sentinel_port);
-		put_stance(&next, s, m->self.node_id);
+		put_stance(&next, s);
 		const size_t records = next.len;
 		put_records(m, &next);
 		pr->leaders_digest =
@@ -106,6 +102,7 @@ void announce_send(struct mesh *m, struct peer_link *l, bool is_due)
 	const struct primary *pr = &m->primary;
 	if (l->primary.version != pr->version && link_has_room(l, OUTPUT_BYTES_MAX))
 		send_announcement(m, l);
+	is_due |= l->primary.sent_notices != pr->notices;
 	/* An echo counts for the peer's quorum, so the peer must know of any rival first. */
 	if (pr->is_on && (is_due || l->primary.is_lease_due) &&
 	    l->primary.leaders_digest == pr->leaders_digest)
@@ -132,7 +129,7 @@ static bool have_same_effect(const struct mesh_preferences *a, const struct mesh
 	return mesh_replica_priority(a) == mesh_replica_priority(b) && a->is_hidden == b->is_hidden;
 }
 
-static void read_stance(struct wire *in, struct stance *s, unsigned node_id)
+static void read_stance(struct wire *in, struct stance *s)
 {
 	const uint64_t port = wire_varint(in);
 	s->sentinel_port = wire_require(in, port <= UINT16_MAX) ? (uint16_t)port : 0;
@@ -142,7 +139,6 @@ static void read_stance(struct wire *in, struct stance *s, unsigned node_id)
 	s->request.from = read_node(in);
 	s->request.to = read_node(in);
 	nodeset_read(in, &s->suspects);
-	s->awaits_workers = nodeset_has(&s->suspects, node_id);
 }
 
 static void read_records(struct mesh *m, struct peer_link *l, struct wire *in)
@@ -220,7 +216,7 @@ void announce_on_primary(struct mesh *m, struct peer_link *l, struct wire *in)
 			    .preferences = read_preferences(in, flags),
 			    .writing = partset_all() };
 	if (flags & HAS_PRIMARY)
-		read_stance(in, &s, l->peer->node_id);
+		read_stance(in, &s);
 	if (!wire_require(in, writers <= MESH_WRITERS_PRIMARY && version <= PRIMARY_TERM_MAX))
 		return;
 	/* No peer may switch a node in strong mode to several writers. */
@@ -233,9 +229,8 @@ void announce_on_primary(struct mesh *m, struct peer_link *l, struct wire *in)
 	/* A request in a link's first announcement may have been served long ago. */
 	if (theirs->has_arrived && s.request.number > theirs->stance.request.number)
 		handover_request(m, &s.request);
-	l->peer->primary.trusted_until_us = s.is_restarting && !FAULT_BREAKS("primary.grace")
-						    ? m->now.mono_us + RESTART_GRACE_US
-						    : 0;
+	/* A later lease may have overtaken this message. */
+	quorum_note_restart(m, l, s.is_restarting || (theirs->notices & NOTICE_RESTARTING));
 	m->routing.is_current &= s.sentinel_port == theirs->stance.sentinel_port &&
 				 have_same_effect(&s.preferences, &l->peer->primary.preferences);
 	l->peer->primary.is_resharding = flags & IS_RESHARDING;

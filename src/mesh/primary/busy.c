@@ -3,7 +3,7 @@
  * A busy worker applies no write and sends no state, and no node may lead without the writes that
  * its node has. So the read has to end if the change depends on that worker. This node sees for
  * itself when an election does. A primary that waits for a successor or for acknowledgements says
- * so in its announcement. The workers then cancel their scripts (worker/request/script.c). Any
+ * so in its leases. The workers then cancel their scripts (worker/request/script.c). Any
  * other command ends by itself.
  */
 #include "primary/primary.h"
@@ -203,7 +203,7 @@ void busy_review(struct busy *b, const struct mesh *m)
 	b->needs_workers = election_needs_workers(m);
 	for (unsigned i = 0; i < m->links; i++)
 		b->needs_workers |= quorum_is_informed_by(m, m->link[i]) &&
-				    m->link[i]->primary.stance.awaits_workers;
+				    (m->link[i]->primary.notices & NOTICE_AWAITS_WORKERS);
 }
 
 bool busy_awaits_peers(const struct busy *b, uint64_t now_us)

@@ -152,7 +152,8 @@ static void lead(struct mesh *m)
 	else if (pr->unwritten_us == 0)
 		pr->unwritten_us = m->now.mono_us;
 	busy_review(&pr->busy, m);
-	pr->stance.awaits_workers = busy_awaits_peers(&pr->busy, m->now.mono_us);
+	pr->notices = busy_awaits_peers(&pr->busy, m->now.mono_us) * NOTICE_AWAITS_WORKERS |
+		      pr->host.is_restarting * NOTICE_RESTARTING;
 }
 
 /* Runs before the routes and the announcement leave. After a panic, the lease stops the workers. */

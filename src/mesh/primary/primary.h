@@ -162,6 +162,8 @@ bool quorum_is_informed_by(const struct mesh *m, const struct peer_link *l);
 /* Renews the lease, and finds the members that have failed and the vacant partitions. */
 void quorum_step(struct mesh *m);
 void quorum_note_unlink(const struct mesh *m, const struct peer_link *l);
+/* Sets whether the peer keeps its role for RESTART_GRACE_US, even without a link. */
+void quorum_note_restart(const struct mesh *m, const struct peer_link *l, bool is_restarting);
 void quorum_send_lease(const struct mesh *m, struct peer_link *l);
 void quorum_on_lease(struct mesh *m, struct peer_link *l, struct wire *in);
 

@@ -57,6 +57,9 @@ void quorum_send_lease(const struct mesh *m, struct peer_link *l)
 	size_t begin = peer_begin(out, PEER_LEASE);
 	wire_put_varint(out, m->now.mono_us);
 	wire_put_varint(out, echo_for(m, l));
+	l->primary.sent_notices = m->primary.notices;
+	if (m->primary.notices != 0 && l->stream->protocol_max >= PEER_VERSION_5)
+		wire_put_u8(out, m->primary.notices);
 	wire_end_section(out, begin);
 }
 
@@ -96,10 +99,18 @@ bool mesh_awaits_last_writes(const struct mesh *m)
 	return false;
 }
 
+void quorum_note_restart(const struct mesh *m, const struct peer_link *l, bool is_restarting)
+{
+	l->peer->primary.trusted_until_us = is_restarting && !FAULT_BREAKS("primary.grace")
+						    ? m->now.mono_us + RESTART_GRACE_US
+						    : 0;
+}
+
 void quorum_on_lease(struct mesh *m, struct peer_link *l, struct wire *in)
 {
 	struct link_primary *own = &l->primary;
 	uint64_t stamp = wire_varint(in), echo_us = wire_varint(in);
+	const unsigned notices = in->left > 0 ? wire_u8(in) : 0, changed = notices ^ own->notices;
 	/* An echo of a future time, or one ahead of the peer's records, would give a false
 	 * lease. */
 	if (!wire_require(in, echo_us <= m->now.mono_us && own->has_arrived))
@@ -110,7 +121,10 @@ void quorum_on_lease(struct mesh *m, struct peer_link *l, struct wire *in)
 		own->stamped_us = m->now.mono_us;
 	}
 	own->echo_us = num_max(own->echo_us, echo_us);
-	m->primary.is_due |= !m->primary.has_quorum;
+	own->notices = notices;
+	if (changed & NOTICE_RESTARTING)
+		quorum_note_restart(m, l, notices & NOTICE_RESTARTING);
+	m->primary.is_due |= !m->primary.has_quorum || changed != 0;
 }
 
 /* Returns how many members, with this node, cannot suspect it of silence before that time. */

@@ -38,13 +38,19 @@ struct stance {
 	bool is_cluster;           /* it answers the Redis Cluster protocol */
 	bool has_resigned;         /* it has lacked the quorum for a while */
 	bool is_restarting;
-	bool awaits_workers;     /* of its peers, for a handover, a stop or a commit (busy.c) */
 	uint16_t sentinel_port;  /* only in a peer's stance */
 	struct partset ready;    /* it could become their primary now */
 	struct partset writing;  /* its workers may write these, or have unreported writes */
 	struct nodeset suspects; /* the members that it would not accept as primary */
 	struct mesh_preferences preferences;
 	struct handover_request request;
+};
+
+/* What a peer has to learn however far it lags. An announcement would wait behind the writes that
+ * the peer cannot take, so these bits go with each PEER_LEASE. */
+enum {
+	NOTICE_AWAITS_WORKERS = 1, /* of its peers, for a handover, a stop or a commit (busy.c) */
+	NOTICE_RESTARTING = 2,     /* `is_restarting` of the stance */
 };
 
 struct link_primary {
@@ -59,6 +65,7 @@ struct link_primary {
 	uint64_t stamped_us;     /* when that arrived */
 	uint64_t echo_us;        /* the peer has heard this node at this time or later */
 	struct partset deferred; /* this node may lead them without the peer's writes */
+	unsigned notices, sent_notices; /* in the latest lease from the peer, and to it */
 	bool is_lease_due;
 };
 
@@ -112,6 +119,7 @@ struct primary {
 	struct mesh_preferences preferences; /* the settings; those in the stance are in force */
 	struct mesh_host host;
 	struct stance stance;
+	unsigned notices;
 	struct buf announcement;
 	uint64_t version;        /* of the announcement */
 	uint64_t leaders_digest; /* of its mode and records; never 0 */
