@@ -77,6 +77,9 @@ const char *slot_report_start(const struct role_status *slot);
 /* Returns true if a worker is loading its files, and then how far it is. */
 bool slot_report_is_loading(const struct role_status *slot, uint32_t *ret_thousandths);
 
+/* Returns the text for a result of log_words_refusal(). */
+const char *slot_report_wal_cause(int refusal);
+
 /* Returns the errno of the WAL write that a loading worker is retrying, or 0. */
 int slot_report_awaited_disk(const struct node *node, const struct role_status *slot);
 

@@ -1,3 +1,4 @@
+#include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -6,6 +7,11 @@
 #include "bulkhead/base/fault.h"
 
 #include "report-local.h"
+
+const char *slot_report_wal_cause(int refusal)
+{
+	return refusal == ETIME ? "it waits for a shard that is slow or down" : strerror(refusal);
+}
 
 void format_age(uint64_t ms, char *dst, size_t size)
 {
@@ -98,7 +104,8 @@ void slot_report_note(const struct node *node, const struct role_status *slot, c
 	else if (slot->heartbeat == HEARTBEAT_STALLED)
 		snprintf(dst, size, "no heartbeat for %u ms", slot->still_ms);
 	else if (error != 0)
-		snprintf(dst, size, "rejects writes, WAL not durable: %s", strerror(error));
+		snprintf(dst, size, "rejects writes, WAL not durable: %s",
+			 slot_report_wal_cause(error));
 	else if (is_repairing(node, slot))
 		snprintf(dst, size, "its files were damaged; copying its data from the peers");
 	else if (slot->role == ROLE_SEARCH && slot->state == SLOT_UP)

@@ -189,7 +189,7 @@ enum refusal {
 	REFUSAL_GAP,       /* the delta's context is missing */
 	REFUSAL_CLOCK,     /* stamped more than CLOCK_SKEW_MAX_MS ahead */
 	REFUSAL_MEMORY,    /* node-memory or the arena is full */
-	REFUSAL_DISK,      /* the WAL cannot be written */
+	REFUSAL_DISK,      /* a file cannot be written, or the WAL waits for another shard */
 	REFUSAL_TOO_LARGE, /* for one transaction or one message */
 	REFUSAL_OVERLAP,   /* vector_conflicts() */
 	REFUSAL_EPOCHS,    /* the vector is full */

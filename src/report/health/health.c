@@ -69,7 +69,7 @@ static void check_wal(const struct shardpage *page, uint32_t shard, struct healt
 	if (refusal != 0)
 		health_add(h, HEALTH_WAL_FAILED, "",
 			   "worker %u: rejects writes, WAL not durable: %s", shard,
-			   strerror((int)refusal));
+			   slot_report_wal_cause((int)refusal));
 	if (checkpoint_error != 0)
 		health_add(h, HEALTH_CHECKPOINT_FAILED, "",
 			   "worker %u: the last checkpoint failed: %s", shard,
