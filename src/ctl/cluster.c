@@ -303,5 +303,57 @@ static int run_restart(const struct control_place *place, int argc, char **argv)
 	return code;
 }
 
+/* ---- the upgrade of a primary that runs release 0.4.0 ---- */
+
+static unsigned long json_field(const char *text, const char *label)
+{
+	const char *at = strstr(text, label);
+
+	return at ? strtoul(at + strlen(label), NULL, 10) : 0;
+}
+
+/* Returns true if the node leads partitions that another member could take over. */
+static bool is_replaceable_primary(const struct control_place *place)
+{
+	char status[16384]; /* the fields come before the list of peers */
+
+	(void)control_ask(place, "cluster status --json", 0, status, sizeof(status));
+	return json_field(status, "\"own_partitions\":") > 0 &&
+	       json_field(status, "\"members\":") > 1 &&
+	       json_field(status, "\"replication_factor\":") != 1;
+}
+
+int cluster_prepare_upgrade(const struct control_place *place)
+{
+	/* After the pause, the status shows the last attempt's result. */
+	enum { ABI_OF_0_4_0 = 22, HANDOVER_MS = 10000, ATTEMPT_PAUSE_US = 500 * 1000 };
+	char answer[4096];
+
+	if (control_ask(place, "abi", 0, answer, sizeof(answer)) != 0 ||
+	    strtoul(answer, NULL, 10) > ABI_OF_0_4_0 || !is_replaceable_primary(place))
+		return 0;
+	const int code = control_ask(place, "upgrade --check", 0, answer, sizeof(answer));
+	const uint64_t until_ms = clock_mono_ms() + HANDOVER_MS;
+
+	if (code != 0) {
+		fprintf(stderr, "%s\n", answer);
+		return code;
+	}
+	while (is_replaceable_primary(place)) {
+		if (clock_mono_ms() >= until_ms) {
+			fprintf(stderr,
+				"upgrade refused: this primary must hand over its role first: %s\n"
+				"Try again when a replica has caught up; pause the writes if none does.\n"
+				"If all have replica-priority 0, first run: bulkheadctl cluster failover --to ID\n",
+				answer);
+			return 1;
+		}
+		if (control_ask(place, "cluster failover", 0, answer, sizeof(answer)) == 0)
+			printf("handed over: %s\n", answer);
+		usleep(ATTEMPT_PAUSE_US);
+	}
+	return 0;
+}
+
 const struct ctl_command cluster_config_command = { "config", NULL, run_config };
 const struct ctl_command cluster_restart_command = { "restart", NULL, run_restart };

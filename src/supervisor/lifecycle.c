@@ -160,7 +160,7 @@ void node_stop(const struct node *node)
 		    sup->node.upgrade.is_stopping ? "RELOADING=1\nSTATUS=Upgrading"
 						  : "STOPPING=1\nSTATUS=Stopping",
 		    (unsigned long long)longest_ms * 1000);
-	if (!sup->node.upgrade.is_stopping || sup->node.upgrade.kind == OPERATION_NODE_RESTART) {
+	if (!sup->node.upgrade.is_stopping || sup->node.clock_page->shutdown.is_final) {
 		const uint64_t now_ms = clock_mono_ms(),
 			       until_ms = sup->node.clock_page->shutdown.until_ms;
 

@@ -131,7 +131,7 @@ struct node_start {
 };
 
 struct node_shutdown {
-	_Atomic uint64_t is_final;   /* the node is stopping, and not for an upgrade */
+	_Atomic uint64_t is_final;   /* the node stops, and gives up being primary */
 	_Atomic uint64_t is_waiting; /* for lagging peers or a save; proxies hold writes */
 	_Atomic uint64_t until_ms;   /* monotonic: the end of the wait; 0: there is no shutdown */
 	_Atomic uint64_t aborts;     /* shutdowns that SHUTDOWN ABORT or a failed save has ended */

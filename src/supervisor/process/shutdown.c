@@ -6,6 +6,9 @@
  * successor does not wait here: its handover delivers the writes, and lets clients go on at once.
  * One whose replicas all need a state sync waits beyond the timeout while that sync advances.
  *
+ * A restart, or an upgrade that reloads, stops in the same way. But nothing forces it, so a primary
+ * first holds writes until its peers have them all, and is refused at the timeout.
+ *
  * In the same state, the stop waits for a change of appendonly to take effect. That wait has no
  * timeout, because the data is in memory only. If the change fails, the exit status says so.
  *
@@ -14,6 +17,7 @@
  */
 #include "process/process-local.h"
 
+#include <sys/param.h>
 #include <sysexits.h>
 
 #include "bulkhead/base/clock.h"
@@ -39,6 +43,8 @@ enum { WAL_RETRY_MS = 5000 };
 
 static struct {
 	bool is_restart;
+	enum operation kind; /* of that: NODE_RESTART or UPGRADE */
+	uint64_t client;     /* the admin client that has asked for it */
 	uint32_t flags;
 	unsigned extensions;   /* by another shutdown-timeout */
 	uint64_t begun_ms;     /* monotonic */
@@ -91,8 +97,8 @@ static uint64_t handover_position(const struct supervisor *sup, const struct rep
 	return own - gap_end > lag_max ? own - lag_max : gap_end;
 }
 
-/* Returns true if some peer has all own writes, or with `or_backlog` can get them from there. */
-static bool has_current_peer(const struct supervisor *sup, bool or_backlog)
+/* Returns how many peers have all own writes, or with `or_backlog` can get them from there. */
+static unsigned count_current_peers(const struct supervisor *sup, bool or_backlog)
 {
 	const struct partset any = { 0 };
 	uint64_t positions[BH_SHARDS_MAX];
@@ -103,7 +109,27 @@ static bool has_current_peer(const struct supervisor *sup, bool or_backlog)
 
 		positions[i] = or_backlog ? handover_position(sup, ring) : ring->committed_own;
 	}
-	return gossippage_count_acks(sup->node.gossip_page, &last, &any) > 0;
+	return gossippage_count_acks(sup->node.gossip_page, &last, &any);
+}
+
+static bool has_current_peer(const struct supervisor *sup, bool or_backlog)
+{
+	return count_current_peers(sup, or_backlog) > 0;
+}
+
+/* Returns true if a failover during a restart would lose writes. With a replication factor, a peer
+ * has only some of the partitions. */
+static bool is_restart_unsafe(const struct supervisor *sup)
+{
+	struct gossip_status status;
+	const struct mesh_status *mesh = &status.mesh;
+
+	if (!request.is_restart || !sup->node.has_gossip ||
+	    cluster_mode(&sup->node.settings).replies_need_majority ||
+	    !gossippage_status(sup->node.gossip_page, clock_mono_ms(), &status))
+		return false;
+	return mesh->primary.own.partitions > 0 && mesh->members > 1 &&
+	       count_current_peers(sup, false) < (mesh->placement.factor ? mesh->members - 1 : 1);
 }
 
 /* A replica that needs a state sync still looks ready for a second. */
@@ -213,7 +239,11 @@ static void report_wal_progress(const struct supervisor *sup)
 static void cancel(struct supervisor *sup, const char *why)
 {
 	struct node_shutdown *w = words(sup);
+	struct admin_client *client = admin_find(request.client);
 
+	if (client && !client->is_ended)
+		admin_fail(client, 1, "%s: the stop was aborted %s\n", client->operation.refusal,
+			   why);
 	w->is_waiting = w->until_ms = 0;
 	w->aborts++;
 	snapshots_shutdown_asked(false, 0);
@@ -266,7 +296,7 @@ static void stop(struct supervisor *sup)
 	if (!secure_data(sup))
 		return;
 	if (request.is_restart) {
-		upgrade_after_stop(sup);
+		upgrade_after_stop(sup, request.kind, request.client);
 	} else if (request.has_awaited_wal && !may_discard_data() && !logswitch_has_all() &&
 		   !snapshots_save_at_stop(&sup->node)) {
 		log_error("stopping without a WAL: the data in memory is not saved");
@@ -302,8 +332,9 @@ static void begin(struct supervisor *sup, bool is_by_client, uint32_t flags)
 		w->is_waiting = true;
 		log_info("holding writes, and waiting for the change of appendonly to take effect; "
 			 "SHUTDOWN NOSAVE stops without saving");
-	} else if (w->until_ms <= clock_mono_ms() || !shutdown_has_lagging_peer(&sup->node) ||
-		   has_successor(sup)) {
+	} else if (!is_restart_unsafe(sup) &&
+		   (w->until_ms <= clock_mono_ms() || !shutdown_has_lagging_peer(&sup->node) ||
+		    has_successor(sup))) {
 		stop(sup);
 	} else if (!w->is_waiting) {
 		w->is_waiting = true;
@@ -320,10 +351,12 @@ void shutdown_begin(struct supervisor *sup, bool is_by_client, uint32_t flags)
 	begin(sup, is_by_client, flags);
 }
 
-void shutdown_restart(struct supervisor *sup)
+void shutdown_restart(struct admin_client *client)
 {
 	request.is_restart = true;
-	begin(sup, false, 0);
+	request.kind = client->operation.kind;
+	request.client = client->id;
+	begin(client->sup, false, 0);
 }
 
 void shutdown_abort(struct supervisor *sup)
@@ -340,6 +373,13 @@ void shutdown_tick(const struct node *node)
 		return;
 	if (awaits_wal_switch(sup)) {
 		report_wal_progress(sup);
+		return;
+	}
+	if (is_restart_unsafe(sup)) {
+		if (clock_mono_ms() >= MAX(words(sup)->until_ms, request.begun_ms + RECONNECT_MS) &&
+		    !extend_wait(sup))
+			cancel(sup,
+			       "because this primary has writes that its replicas lack. Try again when they are connected and have caught up");
 		return;
 	}
 	if (shutdown_has_lagging_peer(&sup->node) && !has_successor(sup)) {

@@ -6,8 +6,9 @@
  * Everything that can refuse comes first. If the new version cannot use the memory but the WAL has
  * all data, the successor recovers from disk (nodepage_open()).
  *
- * `cluster restart` takes the same steps, but stops as a shutdown does, with a handover. So do a
- * restore and a change of the placement rule, whose successors start from the files.
+ * `cluster restart` takes the same steps, but stops as a shutdown does, with a handover. So does the
+ * upgrade of a member that reloads, because its peers would not wait for it. A restore and a change
+ * of the placement rule take these steps too, and their successors start from the files.
  */
 #include "upgrade/upgrade-local.h"
 
@@ -603,7 +604,10 @@ static void stop_roles(struct supervisor *sup, enum operation kind, uint64_t cli
 static void run_upgrade(struct admin_client *client)
 {
 	log_info("upgrade requested by an operator");
-	stop_roles(client->sup, OPERATION_UPGRADE, client->id);
+	if (client->sup->node.has_gossip && !client->sup->node.upgrade.keeps_memory)
+		shutdown_restart(client);
+	else
+		stop_roles(client->sup, OPERATION_UPGRADE, client->id);
 }
 
 static void run_restore(struct admin_client *client)
@@ -615,14 +619,19 @@ static void run_restore(struct admin_client *client)
 static void run_node_restart(struct admin_client *client)
 {
 	log_info("restarting as a part of a rolling restart of the cluster");
-	admin_end(client, 0);
-	shutdown_restart(client->sup);
+	shutdown_restart(client);
 }
 
-void upgrade_after_stop(struct supervisor *sup)
+void upgrade_after_stop(struct supervisor *sup, enum operation kind, uint64_t client_id)
 {
-	sup->node.upgrade =
-		(struct upgrade_state){ .is_stopping = true, .kind = OPERATION_NODE_RESTART };
+	struct admin_client *client = admin_find(client_id);
+
+	sup->node.upgrade = (struct upgrade_state){ .is_stopping = true, .kind = kind };
+	sup->node.clock_page->shutdown.is_final = true;
+	if (kind == OPERATION_UPGRADE)
+		sup->node.upgrade.client = client_id;
+	else if (client)
+		admin_end(client, 0); /* while gossip can still carry the answer */
 }
 
 /* Gossip repeats its request while the rule is needed. The checks take time, so they only permit
