@@ -765,6 +765,7 @@ EXTRA_DIST += \
 	tests/process/test_config_releases.py \
 	tests/process/test_config_show.py \
 	tests/process/test_state_sync.py \
+	tests/process/test_lagging_replicas.py \
 	tests/process/test_large_elements.py \
 	tests/process/test_large_family.py \
 	tests/process/test_dropped_copy.py \
@@ -989,6 +990,7 @@ EXTRA_DIST += \
 	tests/support/functions.py \
 	tests/support/health.py \
 	tests/support/imports.py \
+	tests/support/lag.py \
 	tests/support/lanes.py \
 	tests/support/large_values.py \
 	tests/support/listeners.py \

@@ -6,8 +6,9 @@ import cluster
 import harness
 from harness import await_event
 from support import unsent_writes
-from support.failover import primary_of, try_call
+from support.failover import await_spread, fail_over, owner_of, primary_of, try_call
 from support.health import condition_names
+from support.lag import frozen_workers, has_kept, write_much
 from support.membership import await_online
 from support.programs import link_programs
 from support.random_writes import Workload
@@ -122,6 +123,7 @@ def test_a_failover_during_an_upgrade(make_mesh, released, tmp_path, upgraded):
     if upgraded != "neither":
         upgrade(old if upgraded == "former" else new, is_in_place=True)
         await_online(mesh)
+        fail_over(old, "--to", old.node_id)
     assert primary_of(mesh) is old and try_call(replica, "CONFIG", "SET", "replica-priority", 0) == "OK"
     unsent_writes.run(old, ("SET", "n", 1))
     unsent_writes.confirm(old, 2)
@@ -221,3 +223,26 @@ def test_a_member_keeps_its_metadata(make_mesh, released, tmp_path):
     assert cluster.contents(node.port) == expected
     write(3)
     assert node.client().lrange("list", 0, -1) == ["b2", "a3", "b3"] and node.client().get("counter") == "3"
+
+
+@pytest.mark.parametrize("options", [{}, {"cluster_enabled": "yes"}], ids=str)
+def test_a_primary_hands_over_before_it_is_upgraded(make_mesh, released, tmp_path, options):
+    mesh = make_released(make_mesh, released, tmp_path, shards=[1, 1, 1], writers="primary", worker_stall_ms=600000, **options)
+    if options:
+        await_spread(mesh)
+    old = owner_of(mesh, "n") if options else primary_of(mesh)
+    replicas = [node for node in mesh if node is not old]
+    for node in replicas:
+        upgrade(node, is_in_place=True)
+        await_online(mesh)
+        node.await_catch_up()
+    link_programs(old.programs, harness.BIN)
+    with frozen_workers(replicas):
+        count, pids = write_much(old), old.pids()
+        done = old.ctl("upgrade", check=False)
+        assert done.returncode == 1 and "must hand over" in done.stderr and old.pids() == pids
+    assert "handed over" in old.ctl("upgrade")
+    assert has_kept(mesh, count) and not any("was down or cut off" in node.log() for node in mesh)
+    if options:
+        await_event("the rebalance begins", lambda: old._admin("cluster rebalance --reset")[0] == 0, every=0.1)
+        await_spread(mesh)

@@ -4,8 +4,8 @@ from support.membership import await_online
 from support.programs import link_programs
 
 
-def make_released(make_mesh, released, tmp_path, **settings):
-    mesh = make_mesh([2, 1, 2], start=False, **settings)
+def make_released(make_mesh, released, tmp_path, shards=(2, 1, 2), **settings):
+    mesh = make_mesh(shards, start=False, **settings)
     for node in mesh:
         node.programs = link_programs(tmp_path / f"programs{node.node_id}", released)
     for node in mesh.start():
