@@ -16,6 +16,10 @@
 #include "bulkhead/ipc/admin.h"
 #include "bulkhead/mesh/table.h"
 
+#define HANDOVER_REFUSAL \
+	"upgrade refused: this primary must hand over its role first. Try again when a replica\n" \
+	"has caught up, if need be with the writes paused, or after: cluster failover --to ID\n"
+
 enum {
 	ANSWER_MS = 20000,     /* for a request that waits for the disk */
 	POLL_ANSWER_MS = 2000, /* for one that does not */
@@ -303,56 +307,39 @@ static int run_restart(const struct control_place *place, int argc, char **argv)
 	return code;
 }
 
-/* ---- the upgrade of a primary that runs release 0.4.0 ---- */
-
-static unsigned long json_field(const char *text, const char *label)
+/* Returns a field of the node's cluster status, or 0. */
+static unsigned long status_field(const struct control_place *place, const char *label)
 {
-	const char *at = strstr(text, label);
+	char text[16384]; /* only the list of peers, at the end, can be longer */
 
-	return at ? strtoul(at + strlen(label), NULL, 10) : 0;
+	(void)control_ask(place, "cluster status --json", 0, text, sizeof(text));
+	return strstr(text, label) ? strtoul(strstr(text, label) + strlen(label), NULL, 10) : 0;
 }
 
-/* Returns true if the node leads partitions that another member could take over. */
-static bool is_replaceable_primary(const struct control_place *place)
+void cluster_prepare_upgrade(const struct control_place *place)
 {
-	char status[16384]; /* the fields come before the list of peers */
-
-	(void)control_ask(place, "cluster status --json", 0, status, sizeof(status));
-	return json_field(status, "\"own_partitions\":") > 0 &&
-	       json_field(status, "\"members\":") > 1 &&
-	       json_field(status, "\"replication_factor\":") != 1;
-}
-
-int cluster_prepare_upgrade(const struct control_place *place)
-{
-	/* After the pause, the status shows the last attempt's result. */
-	enum { ABI_OF_0_4_0 = 22, HANDOVER_MS = 10000, ATTEMPT_PAUSE_US = 500 * 1000 };
+	enum { ABI_OF_0_4_0 = 22, HANDOVER_MS = 10000, STATUS_DELAY_US = 500 * 1000 };
+	const uint64_t until_ms = clock_mono_ms() + HANDOVER_MS;
 	char answer[4096];
 
 	if (control_ask(place, "abi", 0, answer, sizeof(answer)) != 0 ||
-	    strtoul(answer, NULL, 10) > ABI_OF_0_4_0 || !is_replaceable_primary(place))
-		return 0;
-	const int code = control_ask(place, "upgrade --check", 0, answer, sizeof(answer));
-	const uint64_t until_ms = clock_mono_ms() + HANDOVER_MS;
+	    strtoul(answer, NULL, 10) > ABI_OF_0_4_0 || status_field(place, "\"members\":") < 2 ||
+	    status_field(place, "\"replication_factor\":") == 1)
+		return;
+	for (bool is_late = false; status_field(place, "\"own_partitions\":") > 0;) {
+		const int code =
+			is_late ? 1
+				: control_ask(place, "upgrade --check", 0, answer, sizeof(answer));
 
-	if (code != 0) {
-		fprintf(stderr, "%s\n", answer);
-		return code;
-	}
-	while (is_replaceable_primary(place)) {
-		if (clock_mono_ms() >= until_ms) {
-			fprintf(stderr,
-				"upgrade refused: this primary must hand over its role first: %s\n"
-				"Try again when a replica has caught up; pause the writes if none does.\n"
-				"If all have replica-priority 0, first run: bulkheadctl cluster failover --to ID\n",
-				answer);
-			return 1;
+		if (code != 0) {
+			fprintf(stderr, "%s\n%s", answer, is_late ? HANDOVER_REFUSAL : "");
+			exit(code);
 		}
 		if (control_ask(place, "cluster failover", 0, answer, sizeof(answer)) == 0)
 			printf("handed over: %s\n", answer);
-		usleep(ATTEMPT_PAUSE_US);
+		usleep(STATUS_DELAY_US);
+		is_late = clock_mono_ms() >= until_ms;
 	}
-	return 0;
 }
 
 const struct ctl_command cluster_config_command = { "config", NULL, run_config };

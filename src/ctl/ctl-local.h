@@ -102,10 +102,9 @@ struct ctl_command {
 extern const struct ctl_command cluster_config_command, cluster_restart_command;
 extern const struct ctl_command cluster_restore_command;
 
-/* Release 0.4.0 reloads for an upgrade without a handover, and its peers then go on without the
- * writes that they lack. So this has such a primary hand over. Returns 0 if the upgrade may begin;
- * otherwise prints why not, and returns an exit code. */
-int cluster_prepare_upgrade(const struct control_place *place);
+/* Has a primary of release 0.4.0 hand over, because it would reload without doing so, and its peers
+ * would go on without the writes that they lack. Exits if that fails. */
+void cluster_prepare_upgrade(const struct control_place *place);
 
 /* `bulkheadctl NAME` */
 extern const struct ctl_command export_command, import_command, prefixes_command;

@@ -208,15 +208,10 @@ static int run_on_server(const struct control_place *place, int argc, char **arg
 	/* The node may have to adopt its cluster's placement rule first. */
 	if (argc > 1 && strcmp(argv[0], "cluster") == 0 && strcmp(argv[1], "join") == 0)
 		return control_converse_across_restart(place, request, stdout);
-	const bool is_upgrade =
-		strcmp(request, "upgrade") == 0 || strcmp(request, "upgrade --force") == 0;
-	int code = is_upgrade ? cluster_prepare_upgrade(place) : 0;
-
-	if (code != 0)
-		return code;
+	if (strcmp(request, "upgrade") == 0 || strcmp(request, "upgrade --force") == 0)
+		cluster_prepare_upgrade(place);
 	int fd = control_connect_or_die(place);
-
-	code = control_converse(fd, request, stdout);
+	int code = control_converse(fd, request, stdout);
 
 	/* The connection ends with the supervisor, so the next one can be started at once. */
 	if ((code == EX_OK || code == ADMIN_EXIT_NOT_ARCHIVED) && strcmp(argv[0], "stop") == 0)

@@ -8,9 +8,7 @@
 #include "state/lookup.h"
 
 enum { MOVE_MS = 5000, ACTIVATE_MS = 60000 };
-enum {
-	BUSY_MS = 450
-}; /* a peer whose worker is silent for a little longer is not ready (busy.c) */
+enum { BUSY_MS = 450 }; /* just before a silent worker makes its node unready (busy.c) */
 
 static bool parse(const struct mesh_command *c, unsigned *ret_to, bool *ret_force)
 {

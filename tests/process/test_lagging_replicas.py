@@ -124,5 +124,5 @@ def test_a_stalled_shard_is_not_reported_as_a_disk_fault(make_mesh):
         primary.ctl("restart", "gossip")  # so the replica has to fetch the writes
         call(primary, "MSET", *range(100))
     await_event("it has caught up", lambda: replica.ctl("health", check=False).stdout == "ok\n", every=0.2)
-    assert "paused and will be retried: the WAL waits for a shard that is slow or down" in replica.log()
+    assert "paused and will be retried: the WAL awaits a stalled shard" in replica.log()
     assert status.count("WAL not durable: it waits for a shard that is slow or down") == 2

@@ -19,7 +19,7 @@ enum { OPERATION_WAIT_MS_MAX = 600000 };
 
 /* Only upgrade.c changes it. */
 struct upgrade_state {
-	bool is_stopping;    /* the roles, for a new supervisor; only then do the others count */
+	bool is_stopping;    /* the roles, for a new supervisor; the others may be set earlier */
 	enum operation kind; /* UPGRADE, NODE_RESTART, RESTORE or RULE_CHANGE */
 	bool keeps_memory;   /* the result of the last check */
 	uint64_t client;     /* the admin client that waits while the roles stop */

@@ -9,8 +9,7 @@ const char *refusal_text(enum refusal refusal)
 				   "synchronize the clocks. If they agree, export the "
 				   "writer's data and start it empty"),
 		[REFUSAL_MEMORY] = "out of memory; raise node-memory or arena-gib",
-		[REFUSAL_DISK] =
-			("the WAL waits for a shard that is slow or down, or the disk is full or failing"),
+		[REFUSAL_DISK] = "the WAL awaits a stalled shard, or the disk is full or failing",
 		[REFUSAL_TOO_LARGE] =
 			"the partition is too large to synchronize in one transaction",
 		[REFUSAL_OVERLAP] =

@@ -118,9 +118,8 @@ static void describe_obstacle(const struct mesh *m, char text[MESH_ERROR_SIZE])
 		snprintf(text, MESH_ERROR_SIZE,
 			 "a majority of the voters is connected, but does not confirm writes");
 	else if (awaits_catching_up(m) && lacks_disk(m))
-		snprintf(
-			text, MESH_ERROR_SIZE,
-			"replies wait for this node, which cannot write its files or has a stalled shard");
+		snprintf(text, MESH_ERROR_SIZE,
+			 "replies wait for this node, which cannot write its files or is stalled");
 	else if (awaits_catching_up(m))
 		snprintf(text, MESH_ERROR_SIZE,
 			 "replies wait until a majority of the voters has caught up");

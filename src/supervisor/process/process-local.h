@@ -356,9 +356,8 @@ void shard_loss_prepare_exit(const struct slot *worker);
  * is `is_by_client`. During the wait, another request can only end it, with SHUTDOWN_NOW. */
 void shutdown_begin(struct supervisor *sup, bool is_by_client, uint32_t flags);
 
-/* The same for the client's restart or upgrade: the node then starts again, unless a shutdown is
- * requested meanwhile. The client gets an error if the stop is aborted. */
-void shutdown_restart(struct admin_client *client);
+/* The same, but the node then starts again, unless a shutdown is requested meanwhile. */
+void shutdown_restart(struct supervisor *sup);
 /* Does nothing unless the shutdown is still waiting. */
 void shutdown_abort(struct supervisor *sup);
 void shutdown_tick(const struct node *node);

@@ -17,7 +17,6 @@
  */
 #include "process/process-local.h"
 
-#include <sys/param.h>
 #include <sysexits.h>
 
 #include "bulkhead/base/clock.h"
@@ -43,8 +42,6 @@ enum { WAL_RETRY_MS = 5000 };
 
 static struct {
 	bool is_restart;
-	enum operation kind; /* of that: NODE_RESTART or UPGRADE */
-	uint64_t client;     /* the admin client that has asked for it */
 	uint32_t flags;
 	unsigned extensions;   /* by another shutdown-timeout */
 	uint64_t begun_ms;     /* monotonic */
@@ -112,11 +109,6 @@ static unsigned count_current_peers(const struct supervisor *sup, bool or_backlo
 	return gossippage_count_acks(sup->node.gossip_page, &last, &any);
 }
 
-static bool has_current_peer(const struct supervisor *sup, bool or_backlog)
-{
-	return count_current_peers(sup, or_backlog) > 0;
-}
-
 /* Returns true if a failover during a restart would lose writes. With a replication factor, a peer
  * has only some of the partitions. */
 static bool is_restart_unsafe(const struct supervisor *sup)
@@ -137,7 +129,7 @@ static bool has_successor(const struct supervisor *sup)
 {
 	return shutdown_can_hand_over(sup) &&
 	       (cluster_mode(&sup->node.settings).replies_need_majority ||
-		has_current_peer(sup, true));
+		count_current_peers(sup, true) > 0);
 }
 
 /* Returns true if a successor would lack writes now, and a state sync is delivering them. */
@@ -151,7 +143,7 @@ static bool awaits_state_sync(const struct supervisor *sup)
 	for (unsigned i = 0; i < status.mesh.peer_count; i++)
 		is_copying |= status.mesh.peer[i].is_copying != 0;
 	return is_copying && status.mesh.primary.own.partitions > 0 &&
-	       (!has_current_peer(sup, false) || !status.mesh.primary.can_hand_over);
+	       (count_current_peers(sup, false) == 0 || !status.mesh.primary.can_hand_over);
 }
 
 /* A replica that lacked writes when its link broke may be back soon, and get them. */
@@ -159,7 +151,7 @@ static bool awaits_reconnection(const struct supervisor *sup)
 {
 	const uint64_t now_ms = clock_mono_ms();
 
-	return sup->node.clock_page->expects_primary && !has_current_peer(sup, false) &&
+	return sup->node.clock_page->expects_primary && count_current_peers(sup, false) == 0 &&
 	       now_ms < request.lagged_ms + RECONNECT_MS && now_ms < words(sup)->until_ms;
 }
 
@@ -239,7 +231,7 @@ static void report_wal_progress(const struct supervisor *sup)
 static void cancel(struct supervisor *sup, const char *why)
 {
 	struct node_shutdown *w = words(sup);
-	struct admin_client *client = admin_find(request.client);
+	struct admin_client *client = admin_find(sup->node.upgrade.client);
 
 	if (client && !client->is_ended)
 		admin_fail(client, 1, "%s: the stop was aborted %s\n", client->operation.refusal,
@@ -264,7 +256,7 @@ static bool has_unwritable_wal(const struct supervisor *sup)
 	}
 	return is_failing && sup->node.settings.appendonly && logswitch_has_all() &&
 	       (sup->node.was_ready || sup->node.is_adopted) &&
-	       !(sup->node.has_gossip && has_current_peer(sup, false));
+	       !(sup->node.has_gossip && count_current_peers(sup, false) > 0);
 }
 
 /* Returns true if the stop loses no data. Otherwise the shutdown waits, or has been cancelled. */
@@ -296,7 +288,7 @@ static void stop(struct supervisor *sup)
 	if (!secure_data(sup))
 		return;
 	if (request.is_restart) {
-		upgrade_after_stop(sup, request.kind, request.client);
+		upgrade_after_stop(sup);
 	} else if (request.has_awaited_wal && !may_discard_data() && !logswitch_has_all() &&
 		   !snapshots_save_at_stop(&sup->node)) {
 		log_error("stopping without a WAL: the data in memory is not saved");
@@ -351,12 +343,10 @@ void shutdown_begin(struct supervisor *sup, bool is_by_client, uint32_t flags)
 	begin(sup, is_by_client, flags);
 }
 
-void shutdown_restart(struct admin_client *client)
+void shutdown_restart(struct supervisor *sup)
 {
 	request.is_restart = true;
-	request.kind = client->operation.kind;
-	request.client = client->id;
-	begin(client->sup, false, 0);
+	begin(sup, false, 0);
 }
 
 void shutdown_abort(struct supervisor *sup)
@@ -376,10 +366,10 @@ void shutdown_tick(const struct node *node)
 		return;
 	}
 	if (is_restart_unsafe(sup)) {
-		if (clock_mono_ms() >= MAX(words(sup)->until_ms, request.begun_ms + RECONNECT_MS) &&
-		    !extend_wait(sup))
-			cancel(sup,
-			       "because this primary has writes that its replicas lack. Try again when they are connected and have caught up");
+		if (clock_mono_ms() >= words(sup)->until_ms &&
+		    clock_mono_ms() >= request.begun_ms + RECONNECT_MS && !extend_wait(sup))
+			cancel(sup, "because this primary has writes that its replicas lack. "
+				    "Try again when they are connected and have caught up");
 		return;
 	}
 	if (shutdown_has_lagging_peer(&sup->node) && !has_successor(sup)) {

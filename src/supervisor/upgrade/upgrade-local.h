@@ -53,7 +53,7 @@ void upgrade_retry_on_failure(void);
 void upgrade_begin(struct admin_client *client, enum operation kind, bool is_check_only);
 
 /* Makes the stop that follows end with a new supervisor. For shutdown_restart(). */
-void upgrade_after_stop(struct supervisor *sup, enum operation kind, uint64_t client_id);
+void upgrade_after_stop(struct supervisor *sup);
 
 /* Handles CONTROL_COLOCATE: restarts the node from its files, with its cluster's placement rule. */
 void upgrade_adopt_rule(struct slot *gossip, const struct control_message *msg);

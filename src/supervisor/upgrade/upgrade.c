@@ -594,20 +594,23 @@ static void check_successor(struct admin_client *client)
 static void stop_roles(struct supervisor *sup, enum operation kind, uint64_t client)
 {
 	const bool keeps_memory = kind == OPERATION_UPGRADE && sup->node.upgrade.keeps_memory;
+	const bool hands_over =
+		kind == OPERATION_NODE_RESTART ||
+		(kind == OPERATION_UPGRADE && !keeps_memory && sup->node.has_gossip);
 
-	sup->node.upgrade = (struct upgrade_state){ true, kind, keeps_memory, client };
+	sup->node.upgrade = (struct upgrade_state){ !hands_over, kind, keeps_memory, client };
 	for (uint32_t i = 0; i < sup->node.proxies && keeps_memory; i++)
 		handover_ask(&sup->proxy[i], (uint32_t)sup->node.settings.shutdown_deadline_ms);
-	sup->node.hooks->stop(&sup->node);
+	if (hands_over)
+		shutdown_restart(sup);
+	else
+		sup->node.hooks->stop(&sup->node);
 }
 
 static void run_upgrade(struct admin_client *client)
 {
 	log_info("upgrade requested by an operator");
-	if (client->sup->node.has_gossip && !client->sup->node.upgrade.keeps_memory)
-		shutdown_restart(client);
-	else
-		stop_roles(client->sup, OPERATION_UPGRADE, client->id);
+	stop_roles(client->sup, OPERATION_UPGRADE, client->id);
 }
 
 static void run_restore(struct admin_client *client)
@@ -619,19 +622,18 @@ static void run_restore(struct admin_client *client)
 static void run_node_restart(struct admin_client *client)
 {
 	log_info("restarting as a part of a rolling restart of the cluster");
-	shutdown_restart(client);
+	stop_roles(client->sup, OPERATION_NODE_RESTART, client->id);
 }
 
-void upgrade_after_stop(struct supervisor *sup, enum operation kind, uint64_t client_id)
+void upgrade_after_stop(struct supervisor *sup)
 {
-	struct admin_client *client = admin_find(client_id);
+	struct admin_client *client = admin_find(sup->node.upgrade.client);
 
-	sup->node.upgrade = (struct upgrade_state){ .is_stopping = true, .kind = kind };
-	sup->node.clock_page->shutdown.is_final = true;
-	if (kind == OPERATION_UPGRADE)
-		sup->node.upgrade.client = client_id;
-	else if (client)
+	sup->node.upgrade.is_stopping = sup->node.clock_page->shutdown.is_final = true;
+	if (client && sup->node.upgrade.kind == OPERATION_NODE_RESTART) {
 		admin_end(client, 0); /* while gossip can still carry the answer */
+		sup->node.upgrade.client = 0;
+	}
 }
 
 /* Gossip repeats its request while the rule is needed. The checks take time, so they only permit
