@@ -234,8 +234,7 @@ static void cancel(struct supervisor *sup, const char *why)
 	struct admin_client *client = admin_find(sup->node.upgrade.client);
 
 	if (client && !client->is_ended)
-		admin_fail(client, 1, "%s: the stop was aborted %s\n", client->operation.refusal,
-			   why);
+		admin_fail(client, 1, "%s: it was aborted %s\n", client->operation.refusal, why);
 	w->is_waiting = w->until_ms = 0;
 	w->aborts++;
 	snapshots_shutdown_asked(false, 0);

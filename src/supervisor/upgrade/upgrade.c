@@ -629,7 +629,8 @@ void upgrade_after_stop(struct supervisor *sup)
 {
 	struct admin_client *client = admin_find(sup->node.upgrade.client);
 
-	sup->node.upgrade.is_stopping = sup->node.clock_page->shutdown.is_final = true;
+	sup->node.upgrade.is_stopping = true;
+	sup->node.clock_page->shutdown.is_final = true;
 	if (client && sup->node.upgrade.kind == OPERATION_NODE_RESTART) {
 		admin_end(client, 0); /* while gossip can still carry the answer */
 		sup->node.upgrade.client = 0;
