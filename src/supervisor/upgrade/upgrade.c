@@ -6,9 +6,9 @@
  * Everything that can refuse comes first. If the new version cannot use the memory but the WAL has
  * all data, the successor recovers from disk (nodepage_open()).
  *
- * `cluster restart` takes the same steps, but stops as a shutdown does, with a handover. So does the
- * upgrade of a member that reloads, because its peers would not wait for it. A restore and a change
- * of the placement rule take these steps too, and their successors start from the files.
+ * `cluster restart` takes the same steps, but stops as a shutdown does, with a handover. So does
+ * the upgrade of a member that reloads, because its peers would not wait for it. A restore and a
+ * change of the placement rule take these steps too, and their successors start from the files.
  */
 #include "upgrade/upgrade-local.h"
 
