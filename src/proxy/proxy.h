@@ -504,6 +504,7 @@ struct proxy {
 	bool may_redirect;  /* a member of a cluster, in cluster mode */
 	bool has_primary;   /* the cluster has `writers = primary` */
 	bool has_successor; /* it is expected to take over from this primary if the WAL fails */
+	bool is_open;       /* under the routes of the last turn no command is held or refused */
 	bool is_going, is_stopping, is_orphan;
 	uint64_t turns;      /* of the loop */
 	uint64_t turn_bytes; /* see proxy_worked() */

@@ -31,7 +31,6 @@ static struct {
 	uint64_t awaited_since_ms;
 	uint64_t wal_good_ms; /* when every shard's WAL last took writes */
 	bool awaits_successor;
-	bool is_open; /* under these routes no command is held or refused */
 	uint64_t balancer_until_ms;
 } state;
 
@@ -306,7 +305,7 @@ bool primary_step(void)
 	find_awaited(t);
 	hold_set(HOLD_FAILOVER, proxy.has_primary && t->routes.is_draining ? HELD_FOR_SHARDS : 0,
 		 HOLD_UNTIL_ENDED);
-	state.is_open = !t->routes.is_draining && !awaits && !awaits_primary(t) && !is_replica(t);
+	proxy.is_open = !t->routes.is_draining && !awaits && !awaits_primary(t) && !is_replica(t);
 	if (lacks_majority(t))
 		release_waiting_clients();
 	if (cluster_mode(&proxy.settings).has_cluster_protocol)
@@ -415,7 +414,7 @@ static const char *find_refusal(const struct topology *t, const struct demand *d
 bool primary_may_hold(void)
 {
 	return proxy.has_primary &&
-	       (!state.is_open || atomic_load(&proxy.gossip->routes_version) != state.version ||
+	       (!proxy.is_open || atomic_load(&proxy.gossip->routes_version) != state.version ||
 		is_stalled());
 }
 

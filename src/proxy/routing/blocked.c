@@ -22,7 +22,6 @@
 #include "bulkhead/base/mem.h"
 #include "bulkhead/command/exec.h"
 #include "bulkhead/resp/writer.h"
-#include "redirect/redirect.h"
 #include "reply/reply.h"
 #include "routing/routing.h"
 #include "routing/blocked-local.h"
@@ -856,7 +855,7 @@ bool blocked_gives_up(struct pending *p)
 bool blocked_awaits_primary(const struct pending *p)
 {
 	return p->blocked && p->blocked->awaited && (command_table[p->command].flags & CMD_WRITE) &&
-	       cluster_mode(&proxy.settings).replies_need_majority && primary_may_hold();
+	       cluster_mode(&proxy.settings).replies_need_majority && !proxy.is_open;
 }
 
 /* ---- what shards say ---- */
