@@ -234,13 +234,41 @@ static void transact(void)
 	}
 	if (below(20) == 0)
 		(void)expire_cycle(sh, 1, 1000000);
-	visit_visible(check_key);
 }
 
 static void transact_up_to(uint64_t max)
 {
-	for (uint64_t n = below(max + 1); n > 0; n--)
+	for (uint64_t n = below(max + 1); n > 0; n--) {
 		transact();
+		visit_visible(check_key);
+	}
+}
+
+static void write_same_elements(void)
+{
+	static const char *const lines[] = { "sadd words a", "sadd numbers 1", "hset hash f v",
+					     "zadd sorted 1 a" };
+	for (size_t i = 0; i < sizeof(lines) / sizeof(lines[0]); i++) {
+		commands_line(&m.commands, lines[i]);
+		ck_assert(run_argv());
+	}
+}
+
+/* A shard that no longer writes dots still has those of earlier writes. */
+static void transact_without_dots(void)
+{
+	struct shard *sh = &m.h.sh;
+	effect_tap_detach(&sh->sink, &m.oracle);
+	tx_begin(sh);
+	write_same_elements();
+	mut_membership(sh, MEMBERSHIP_ALL, NODE);
+	write_same_elements();
+	tx_commit(sh);
+	harness_verify(&m.h);
+	for (unsigned n = 0; n < 40; n++) {
+		transact();
+		harness_verify(&m.h);
+	}
 }
 
 static void restamp(struct visit *v)
@@ -396,6 +424,7 @@ static void run_seed(uint64_t seed)
 	transact_up_to(10);
 	check_recovery(false);
 	check_recovery(true);
+	transact_without_dots();
 
 	close_shard(&m.h);
 	buf_free(&m.wal);

@@ -1,8 +1,9 @@
 /* A walk over each partition: first its visible keys, which lose their dots and give up what is
  * folded into them, and then its hidden tables. Peers hear nothing of it.
  *
- * Invariant: with MEMBERSHIP_SHED the shard has no hidden key. Only a large table may still have
- * room for dots, until it is loaded from a checkpoint.
+ * Invariant: with MEMBERSHIP_SHED the shard has no hidden key. A value may still have dots, until
+ * it is loaded from a checkpoint that followed the walk: a large table keeps them, and the WAL
+ * does not record their removal.
  */
 #include "plain/plain.h"
 

@@ -219,7 +219,8 @@ static void start(struct set_edit *ed, struct set_member *m)
 
 /* --- changes ---------------------------------------------------------------------------------- */
 
-/* The set may be from before membership began. */
+/* The set may be from before the shard began or ceased to write dots. The edit must then change it,
+ * or mut_set_close() would leave the freed blocks in the entry. */
 static void adapt_dots(struct set_edit *ed)
 {
 	struct entry_plan plan = plan_of(ed);
@@ -297,7 +298,11 @@ static bool add_to_intset(struct set_edit *ed, struct set_member *m)
 
 bool mut_set_add(struct set_edit *ed, struct set_member *m)
 {
+	struct set_place place;
 	bool is_new;
+	if (ed->dots != NULL && !ed->writes_dots &&
+	    set_value_find(ed->encoding, ed->value, m, &place))
+		return false;
 	if (ed->value == NULL)
 		start(ed, m);
 	else if (ed->writes_dots || ed->dots != NULL)
