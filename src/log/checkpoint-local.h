@@ -190,6 +190,8 @@ bool checkpoint_has_enough(const struct checkpoint *c);
 
 /* An effect on the key, without what belongs to a kind. */
 struct effect checkpoint_effect(unsigned db, const struct key *k, const struct entry *e);
+/* Returns false if dots are to be left out: a plain value may have some that nothing maintains. */
+bool checkpoint_keeps_dots(const struct checkpoint *c);
 
 /* Returns false, with nothing written, if the value has to be written in pieces. */
 bool checkpoint_write_whole(struct checkpoint *c, unsigned db, unsigned partition,

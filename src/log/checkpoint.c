@@ -402,6 +402,11 @@ struct effect checkpoint_effect(unsigned db, const struct key *k, const struct e
 	};
 }
 
+bool checkpoint_keeps_dots(const struct checkpoint *c)
+{
+	return !c->omits_metadata && replicated_keeps_metadata(c->sh);
+}
+
 /* `named` is the entry that has the key's name. */
 static bool write_image(struct checkpoint *c, unsigned db, unsigned partition,
 			const struct entry *named, const struct entry *e)
@@ -410,8 +415,8 @@ static bool write_image(struct checkpoint *c, unsigned db, unsigned partition,
 	struct key k = { .partition = (uint8_t)partition };
 	if (!is_whole(e) || !image_of(e, &c->scratch, &image))
 		return false;
-	if (c->omits_metadata || !replicated_keeps_metadata(c->sh))
-		image.dot_count = 0; /* those that are left from when it did */
+	if (!checkpoint_keeps_dots(c))
+		image.dot_count = 0;
 	k.ptr = entry_key(named, &k.len);
 	struct effect set = checkpoint_effect(db, &k, e);
 	set.kind = EFFECT_IMAGE_SET;

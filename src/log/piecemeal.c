@@ -50,6 +50,7 @@ struct telling {
 	struct checkpoint *c;
 	struct effect effect;
 	const struct entry *entry;
+	bool keeps_dots;
 };
 
 void piecemeal_begin(struct checkpoint *c, unsigned db, unsigned partition, const struct entry *e)
@@ -83,7 +84,7 @@ static void tell_element(const struct element *el, void *arg)
 	struct telling *t = arg;
 	if (is_written(&t->c->value, el->member, el->member_len))
 		return; /* a bucket may begin before the cursor */
-	t->effect.stamp = el->dot != 0 ? el->dot : t->entry->stamp;
+	t->effect.stamp = t->keeps_dots && el->dot != 0 ? el->dot : t->entry->stamp;
 	t->effect.member = el->member;
 	t->effect.member_len = el->member_len;
 	t->effect.value = el->value;
@@ -100,7 +101,7 @@ bool piecemeal_write_elements(struct checkpoint *c, const struct effect *base,
 			      const struct entry *e, enum effect_kind kind)
 {
 	struct piecemeal *v = &c->value;
-	struct telling t = { c, *base, e };
+	struct telling t = { c, *base, e, checkpoint_keeps_dots(c) };
 	t.effect.kind = kind;
 	do {
 		v->at = elements_scan(e, v->at, tell_element, &t);

@@ -11,6 +11,7 @@ from support.failover import ask, connection, primary_of, try_call
 from support.membership import await_online
 from support.random_writes import Workload
 from support.releases import make_released, upgrade_member
+from support.shard_damage import checkpoint
 from support.state_sync import state_syncs
 from support.strong import serving_primary
 from support.traffic import items, read
@@ -246,6 +247,33 @@ def test_a_cluster_changes_to_many_writers_and_back(make_mesh, await_form):
     assert_equal(mesh, primary)
     assert_audit_agrees(mesh)
     assert state_syncs(mesh) == syncs
+
+
+@pytest.mark.parametrize("way", ["copy", "checkpoint"])
+def test_a_shortened_field_leaves_no_text_as_its_dot(make_mesh, await_form, way):
+    """A large hash keeps the room for its dots, which follow the values. As a stamp, the text would be years ahead."""
+    mesh = make_mesh([1, 1], enable_debug_command="yes", cluster_audit_interval=0, failover_quorum=1, writers="any")
+    write_probe(mesh[0])
+    run(mesh[0], ("HSET", "hash", "field", "z" * 40, *(word for pair in enumerate(items(100, 40000)) for word in pair)))
+    confirm(mesh[0], 1)
+    set_writers(mesh, "primary")
+    primary = serving_primary(mesh)
+    await_form(mesh)
+    if way == "copy":
+        cluster.write_unsent(primary, "HSET", "hash", "field", "z" * 30)
+    else:
+        run(primary, ("HSET", "hash", "field", "z" * 30))
+        confirm(primary, 1)
+        checkpoint(primary)
+        for node in sorted(mesh, key=lambda node: node is primary):  # in this order, it does not hand over
+            assert node.stop() == 0
+        for node in mesh:
+            node.settings["writers"] = "primary"
+            node.start(serves_alone=False)
+        assert serving_primary(mesh) is primary
+    assert try_call(primary, "INCR", "later") == 1 and try_call(primary, "WAIT", 1, 10000) == 1
+    assert_equal(mesh, primary)
+    assert not any("ahead of" in node.log() for node in mesh)
 
 
 @pytest.mark.parametrize("elements", [1, 600], ids=["state", "pieces"])

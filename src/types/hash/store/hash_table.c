@@ -170,6 +170,8 @@ static bool overwrite(struct shard *sh, const struct hash_table *t, struct hash_
 	if (value_len > 0)
 		memcpy(to, value, value_len);
 	f->value_len = (uint32_t)value_len | ttl;
+	if (t->head.has_dots)
+		dot_init(hash_field_slot(f), 0); /* it has moved, and a plain shard sets none */
 	return true;
 }
 
