@@ -5,11 +5,12 @@ import itertools
 import pytest
 
 import cluster
+import harness
 from harness import await_event
 from support import type_samples, unsent_writes
 from support.failover import ask, connection, primary_of, try_call
 from support.membership import await_online
-from support.random_writes import Workload
+from support.random_writes import Workload, Writer
 from support.releases import make_released, upgrade_member
 from support.shard_damage import checkpoint
 from support.state_sync import state_syncs
@@ -274,6 +275,47 @@ def test_a_shortened_field_leaves_no_text_as_its_dot(make_mesh, await_form, way)
     assert try_call(primary, "INCR", "later") == 1 and try_call(primary, "WAIT", 1, 10000) == 1
     assert_equal(mesh, primary)
     assert not any("ahead of" in node.log() for node in mesh)
+
+
+@pytest.mark.parametrize("packed", [0, 128], ids=["tables", "packs"])
+def test_random_writes_to_values_that_have_kept_their_dots(make_mesh, await_form, packed):
+    """A checkpoint from the time of many writers brings the dots back, and no write maintains them."""
+    mesh = make_mesh([1, 2], enable_debug_command="yes", cluster_audit_interval=0, failover_quorum=1, writers="any")
+
+    def write(node, seed):
+        writer = Writer(node, harness.environment_seed() + seed)
+        for _ in range(harness.long_or_short(300, 30)):
+            writer.write_batch()
+        assert_equal(mesh, node)
+
+    def reload():
+        for node in mesh:
+            assert node.stop() == 0
+        for node in mesh:
+            node.settings["writers"] = "primary"
+            node.start(serves_alone=False)
+        return serving_primary(mesh)
+
+    write_probe(mesh[0])
+    confirm(mesh[0], 1)
+    for node, kind in itertools.product(mesh, ("hash-max-listpack", "set-max-listpack", "set-max-intset", "zset-max-listpack")):
+        run(node, ("CONFIG", "SET", f"{kind}-entries", packed))
+    write(mesh[0], 0)
+    for node in mesh:
+        checkpoint(node)
+    set_writers(mesh, "primary")
+    await_form(mesh)
+    primary = reload()
+    write(primary, 0)  # the same commands, so many of them change nothing
+    run(primary, ("DEBUG", "DELTA-BYTES", 1))
+    write(primary, 1)
+    checkpoint(primary)
+    write(reload(), 2)
+    set_writers(mesh, "any")
+    await_event("both take writes", lambda: all(try_call(node, "DEL", "absent") == 0 for node in mesh), every=0.05)
+    for node in mesh:
+        write(node, 3)
+    assert not any("ahead of" in node.log() or "panic" in node.log() for node in mesh)
 
 
 @pytest.mark.parametrize("elements", [1, 600], ids=["state", "pieces"])
