@@ -175,7 +175,7 @@ def open_files(pid):
                 if IS_SIMULATED and int(entry) >= SIMULATOR_FD and target == "anon_inode:[eventpoll]":
                     continue
                 target = re.sub(r"^/.*/(bulkhead-[a-z]+|bulkheadctl)(\.real)?( \(deleted\))?$", r"\1", target)  # tests move programs
-                names[re.sub(r"\[\d+\]|/proc/\d+|(?<=-\d)\.\d+|\d+(?=\.log$)| \(deleted\)$", "", target)] += 1
+                names[re.sub(r"\[\d+\]|(?<=^/proc/)\d+|(?<=-\d)\.\d+|\d+(?=\.log$)| \(deleted\)$", "", target)] += 1
     return collections.Counter({name: n - (n == 2 and name.endswith("/.log")) for name, n in names.items()})
 
 
@@ -613,7 +613,7 @@ class Cluster:
             else:  # a disk thread had a file open for a moment
                 fewer = {name: n for name, n in fewer.items() if not name.startswith(str(self.directory))}
             # A role was just reading its limits or its use of memory, or the state of a child's thread in /proc.
-            fewer = {name: n for name, n in fewer.items() if not name.startswith(("/sys/", "/proc/", "/task/"))}
+            fewer = {name: n for name, n in fewer.items() if not name.startswith(("/sys/", "/proc/"))}
             if more or fewer:
                 difference.append(f"{key}: more {more}, fewer {fewer}")
         return difference
