@@ -83,7 +83,7 @@ def test_a_member_with_a_full_disk_is_sent_nothing_twice(make_mesh, tmp_path):
         before = a.peer(2)["states_sent"]
         write(a, 3)
         await_event("all partitions are paused", lambda: b.cluster_status()["paused_partitions"] > 250, every=0.05)
-        await_field(a, b, "last_error", "node 2 cannot merge writes: the WAL cannot be written")
+        await_field(a, b, "last_error", "node 2 cannot merge writes: the WAL awaits a stalled shard, or the disk is full")
         assert a.peer(2)["states_sent"] == before and b.redis.get("first") == "v"
     finally:
         become(GOOD)
