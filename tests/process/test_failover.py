@@ -198,6 +198,15 @@ def test_failover_and_quorum(make_mesh):
     assert call(old, "INCR", "n") == 102
 
 
+def test_a_primary_that_is_cut_off_writes_for_one_and_a_half_seconds_at_most(make_mesh):
+    mesh = make_mesh([1, 1, 1], relayed=True, writers="primary")
+    old = primary_of(mesh)
+    mesh.partition([old], [node for node in mesh if node is not old], mode="silent")
+    time.sleep(1.5)  # a slow machine only makes the write later
+    assert await_event("it answers", lambda: try_call(old, "INCR", "n")) == "READONLY"
+    assert call(old, "GET", "n") is None
+
+
 @pytest.mark.parametrize("members", [2, 4])
 def test_neither_half_of_a_cluster_takes_writes(make_mesh, members):
     mesh = make_mesh([1] * members, relayed=True, writers="primary")
