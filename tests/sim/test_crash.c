@@ -176,13 +176,14 @@ static void crash_before_publishing(void)
 	finish();
 }
 
-/* The backlog has no room for an acknowledged write, so only the next worker can send it. */
-static void crash_after_a_large_write(void)
+/* The backlog has no room for an acknowledged write, so only the next worker can send it. After a
+ * reload, its node first closes its links and opens new ones. */
+static void crash_after_a_large_write(enum mode mode, bool reloads)
 {
-	struct node *old = start(SOLE);
+	struct node *old = start(mode);
 	workload_value(old, 0, "SET", "@large", 1, old->backlog_bytes);
 	const unsigned write = workload_increment(old, 0);
-	crash(worker_of_tag(old), LARGE, false, 2 * SECOND);
+	crash(worker_of_tag(old), LARGE, reloads, 2 * SECOND);
 	sim_run(1900 * MS);
 	ck_assert_ptr_null(writer_of(0));
 	sim_run(2 * SECOND);
@@ -194,7 +195,10 @@ START_TEST(test_crash_with_writes_that_cannot_leave)
 {
 	crash_before_an_fsync();
 	crash_before_publishing();
-	crash_after_a_large_write();
+	for (enum mode mode = SOLE; mode <= FACTOR; mode++) {
+		crash_after_a_large_write(mode, false);
+		crash_after_a_large_write(mode, true);
+	}
 }
 END_TEST
 

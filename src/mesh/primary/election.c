@@ -378,6 +378,20 @@ const struct peer_link *election_awaited(const struct mesh *m, unsigned p)
 	return NULL;
 }
 
+/* A node closes its links when it has reloaded a shard, and may then be the only one with the last
+ * writes. So a closed link counts as a failure no sooner here than it does for an election. */
+static bool awaits_new_link(const struct mesh *m, unsigned p)
+{
+	if (is_handed(m, p) || is_forced(m, p))
+		return false;
+	for (const struct peer *peer = m->peer; peer < m->peer + m->peer_slots; peer++) {
+		if (peer->link == NULL && m->now.mono_us < peer->primary.trusted_until_us &&
+		    elapsed_us(m, peer->primary.closed_us) < CLOSED_WAIT_US)
+			return true;
+	}
+	return false;
+}
+
 /* Returns true while a member that is not heard may still connect to this new process. */
 static bool expects_member(const struct mesh *m)
 {
@@ -454,8 +468,8 @@ static void activate(struct mesh *m)
 		/* New writes would bypass the handover's fence. */
 		if (partset_has(&pr->handover.partitions, p))
 			continue;
-		if (election_awaited(m, p) == NULL && !awaits_definitions(m, p) &&
-		    !election_is_torn(m, p))
+		if (election_awaited(m, p) == NULL && !awaits_new_link(m, p) &&
+		    !awaits_definitions(m, p) && !election_is_torn(m, p))
 			partset_add(&confirmed, p);
 	}
 	/* The clients of a sole primary expect it to write every key. */

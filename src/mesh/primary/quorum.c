@@ -173,6 +173,7 @@ static void renew_lease(struct mesh *m)
 void quorum_note_unlink(const struct mesh *m, const struct peer_link *l)
 {
 	uint64_t *until_us = &l->peer->primary.trusted_until_us;
+	l->peer->primary.closed_us = m->now.mono_us;
 	/* The peer's workers may write until its lease ends, even if its gossip has died. */
 	if (!l->primary.stance.has_resigned)
 		*until_us = num_max(*until_us, num_min(m->now.mono_us + CLOSED_WAIT_US,

@@ -71,6 +71,7 @@ struct link_primary {
 
 struct peer_primary {
 	uint64_t trusted_until_us;           /* it is no suspect before this, even without a link */
+	uint64_t closed_us;                  /* when its last link closed */
 	bool is_resharding;                  /* as of its latest announcement */
 	bool has_failed;                     /* this node and all that it hears suspect it */
 	uint64_t working_us;                 /* when it was last heard with a quorum; 0: never */
