@@ -70,7 +70,7 @@ def assert_flat(samples, slack):
 
 
 @pytest.mark.real_time("memory")
-@pytest.mark.parametrize("writers", harness.long_or_short(["any", "primary"], ["any"]))
+@pytest.mark.parametrize("writers", ["any", "primary"])
 def test_churn_holds_memory_flat_and_the_member_converges(make_mesh, writers):
     """20 minutes with BULKHEAD_LONG=1, where only the growth of the data ends the wait."""
     hold = {} if harness.IS_LONG else {"peer_expire_hold": 1}
@@ -99,8 +99,12 @@ def test_churn_holds_memory_flat_and_the_member_converges(make_mesh, writers):
             assert_flat([row[i][0] for row in samples], MIB // 8)
             assert_flat([row[i][1] - samples[len(samples) // 4][i][1] for row in samples[len(samples) // 4:]], 2 * MIB)
         await_event("the history is gone", lambda node=node, i=i: dataset(node) < before[i] + MIB // 8, every=0.05)
-    await_event("health says so", lambda: {"peer_down", "history_dropped"} <= conditions(first), every=0.05)
-    assert "no longer keep it for absent members" in first.ctl("cluster", "status")
+    if writers == "any":
+        await_event("health says so", lambda: {"peer_down", "history_dropped"} <= conditions(first), every=0.05)
+        assert "no longer keep it for absent members" in first.ctl("cluster", "status")
+    else:
+        time.sleep(6)  # longer than a shard waits for the member
+        assert conditions(first) & {"peer_down", "history_dropped"} == {"peer_down"}
 
     down.start()
     cluster.await_equal(mesh)

@@ -64,7 +64,8 @@ static void update_dropping(struct replica *r)
 		bytes - t->base_bytes > num_max(t->base_bytes / GROWTH_SHARE, GROWTH_BYTES_MIN);
 	t->is_dropping = is_waiting(r) && (t->is_dropping || has_grown || is_short(r) ||
 					   age(r, t->last_stable_ms) > r->config.expire_hold_ms);
-	r->sh->page->replica.is_dropping_history = t->is_dropping;
+	/* With a primary, an absent member's writes are never merged, so they need no history. */
+	r->sh->page->replica.is_dropping_history = t->is_dropping && !r->sh->fence.has_primary;
 }
 
 static void update_contact(struct replica *r)
