@@ -379,7 +379,7 @@ static bool digest_group(struct replicated_stream *s, const struct stream_group 
 		return true;
 	}
 	stream_records_open(&records, s, slice_of_group(g), (struct slice){ 0 });
-	d->cursor.minor += stream_records_digest(&records, d->cursor.minor, d);
+	d->cursor.minor += stream_records_digest(&records, (enum record_table)d->cursor.minor, d);
 	return false;
 }
 
