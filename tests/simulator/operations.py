@@ -79,18 +79,20 @@ def restore_into(spare, archive, *options):
 def restore(deployment, node, _, to):
     """Restores the node's archive on another machine, as of the step's beginning or as far as it reaches."""
     node, source = node if node in deployment.nodes else deployment.nodes[0], f"the archive at {world.now():.6f}, restored to {to},"
+
+    def has_passed(second):
+        reached = re.search(r"archive_reached_time:(\d+)", str(node.ask("INFO", "persistence")))
+        return reached and int(reached[1]) > second
+
+    if to == "time" and not loop.until(lambda: has_passed(0), ARCHIVE_S, 0.5):  # no earlier time can be restored
+        return f"the archive has no restore point after {ARCHIVE_S} s"
     clock = node.ask("TIME")
     if not isinstance(clock, list):
         return f"TIME: {clock}"
     if deployment.settings.get("appendfsync") == "no":  # the archive lags by a WAL file
         loop.sleep(1)
         ctl(node, "checkpoint")
-
-    def has_reached():
-        reached = re.search(r"archive_reached_time:(\d+)", str(node.ask("INFO", "persistence")))
-        return reached and int(reached[1]) > int(clock[0])
-
-    if not loop.until(has_reached, ARCHIVE_S, 0.5):
+    if not loop.until(lambda: has_passed(int(clock[0])), ARCHIVE_S, 0.5):
         return f"the archive is more than {ARCHIVE_S} s behind"
     options = ("--to-time", int(clock[0]) * 1000 + int(clock[1]) // 1000) if to == "time" else ()
     return _check_backup(deployment, source, lambda spare: restore_into(spare, deployment.archive_of(node.host), *options))
