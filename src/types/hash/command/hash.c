@@ -58,7 +58,7 @@ static bool set_pairs(struct exec *x, int64_t *ret_created)
 
 void run_hset(struct exec *x)
 {
-	int64_t created;
+	int64_t created = 0;
 	if (set_pairs(x, &created))
 		resp_write_int(x->reply, created);
 }
