@@ -15,7 +15,8 @@
 #include "types/stream/store/stream.h"
 #include "types/zset/store/zset.h"
 
-#define HEAL_LIMIT_US (20 * SECOND)
+/* A state sync of all partitions takes about 400 times the latency, and a second one may follow. */
+#define HEAL_LIMIT_US (20 * SECOND + 800 * sim.latency_us)
 #define RECLAIM_LIMIT_US (20 * SECOND)
 
 static const struct entry *find(struct node *n, unsigned tag, const char *pattern, uint64_t number)
