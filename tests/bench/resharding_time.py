@@ -16,7 +16,7 @@ from harness import resp, status_kib
 
 MEGABYTES = (200, 2000)
 COUNTS = (2, 8, 3)
-VALUE = b"v" * 400
+VALUE = b"v" * 400  # the servers do not compress it, so that the data keeps its size
 KEY_BYTES = 460  # in memory, with that value
 BATCH, BATCHES_PER_S = 10, 1000  # of a SET and a GET each
 
@@ -98,12 +98,13 @@ def print_rows(bench, server, megabytes, nodes):
 def run(bench, options):
     print("\n| data, MB | shards | seconds | longest wait, ms | extra memory, MB |\n|---|---|---|---|---|")
     for megabytes in MEGABYTES:
-        server = bench.bulkhead(type(options)(**{**vars(options), "shards": COUNTS[0]}), "everysec", settings={"maxmemory": 0})
+        server = bench.bulkhead(type(options)(**{**vars(options), "shards": COUNTS[0]}), "everysec",
+                                settings={"maxmemory": 0, "compression": "no"})
         try:
             print_rows(bench, server, megabytes * options.scale, 1)
         finally:
             server.stop()
     with contextlib.ExitStack() as stack:
-        nodes = failover.start_members(bench, stack, [["appendonly=yes", "maxmemory=0", "writers=primary"]] * 3)
+        nodes = failover.start_members(bench, stack, [["appendonly=yes", "maxmemory=0", "compression=no", "writers=primary"]] * 3)
         failover.wait_for("node 1 is the primary", lambda: failover.control(bench, nodes[0], "cluster", "failover", "--to", "1"))
         print_rows(bench, nodes[0], MEGABYTES[0] * options.scale, len(nodes))
