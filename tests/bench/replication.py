@@ -153,7 +153,8 @@ class Bench:
         sent, delays = [], []
         with self.cluster(3, consistency=consistency) as nodes, socket.create_connection(("127.0.0.1", nodes[0].port)) as writer, \
                 socket.create_connection(("127.0.0.1", nodes[1].port), timeout=60) as listener:
-            nodes[1].call("CONFIG", "SET", "notify-keyspace-events", "K$")
+            for node in nodes[:2]:  # or the writing node would send only the last of a run's writes to the probe
+                node.call("CONFIG", "SET", "notify-keyspace-events", "K$")
             listener.sendall(b"SUBSCRIBE __keyspace@0__:probe\r\n")
             listener.recv(100)
 
@@ -173,6 +174,7 @@ class Bench:
                 sent.append(time.monotonic())
                 writer.sendall(batch)
             thread.join()
+        assert len(delays) == len(sent), "events are missing, so the delays belong to other writes"
         return {"visible on a peer at 10,000 writes/s, p50 ms": statistics.median(delays),
                 "the same, p99 ms": statistics.quantiles(delays, n=100)[98]}
 
