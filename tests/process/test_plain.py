@@ -200,6 +200,24 @@ def test_a_replica_tells_its_clients(make_mesh, await_form):
     assert sorted(read(replica, "FT.SEARCH", "i", "@n:[5 5]", "NOCONTENT")[1:]) == ["{t}doc1", "{t}doc3"]
 
 
+@pytest.mark.parametrize("writers", ["primary", "any"])
+def test_each_write_of_a_pipeline_raises_its_event_on_a_peer(make_mesh, writers):
+    mesh = make_mesh((1, 1), writers=writers, notify_keyspace_events="KA")
+    writer = primary_of(mesh) if writers == "primary" else mesh[0]
+    peer, = (node for node in mesh if node is not writer)
+    writes = [words for i in range(100) for words in [("SET", "s", i)] * 3 + [("HSET", "h", "f", 3 * i + j) for j in range(3)]]
+    with connection(peer.port) as events:
+        ask(events, "PSUBSCRIBE", "__keyspace@*")
+        pipeline = writer.redis.pipeline(transaction=False)
+        for words in writes:
+            pipeline.execute_command(*words)
+        pipeline.execute()
+        confirm(writer, 1)
+        run(writer, ("SET", "end", 1))
+        heard = [event[3] for event in itertools.takewhile(lambda e: not e[2].endswith(":end"), iter(events.read_response, None))]
+    assert sorted(heard) == sorted(words[0].lower() for words in writes)
+
+
 # ---- changes of form ----
 
 def set_writers(mesh, writers):

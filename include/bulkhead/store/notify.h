@@ -85,4 +85,7 @@ static inline void notify_hash(struct shard *sh, size_t mark, size_t subkeys, un
 	notify_first(sh, mark, db, k, NOTIFY_HASH, event);
 }
 
+/* Returns true if notify-keyspace-events has a class of events that clients' writes raise. */
+bool notify_covers_writes(const struct shard *sh);
+
 #endif

@@ -76,6 +76,12 @@ void notify_first(struct shard *sh, size_t mark, unsigned db, const struct key *
 	move_to(sh, mark, before);
 }
 
+bool notify_covers_writes(const struct shard *sh)
+{
+	const unsigned others = NOTIFY_CHANNELS | NOTIFY_EXPIRED | NOTIFY_EVICTED | NOTIFY_MISS;
+	return (sh->notify & ~others) != 0;
+}
+
 /* ---- subkeys ---- */
 
 /* Reads the collected field at *at, and moves on. */

@@ -15,6 +15,7 @@
 #include "bulkhead/base/panic.h"
 #include "bulkhead/base/settings.h"
 #include "bulkhead/store/memory.h"
+#include "bulkhead/store/notify.h"
 
 enum { REMOVAL_BYTES = 64, SLOTS_MIN = 16, UNCHECKED_BYTES = 64 << 10, LOG_KEEP_BYTES = 4 << 20 };
 
@@ -179,8 +180,7 @@ static void move(struct prune *p, uint32_t target, const struct prune_record *r)
 uint64_t prune_announced_bytes(const struct shard *sh, uint64_t log_bytes)
 {
 	enum { LOG_BYTES_MAX = 64 << 20, ROOM_SHARE = 8, SMALL_VALUE_BYTES = 16 << 10 };
-	const unsigned others = NOTIFY_CHANNELS | NOTIFY_EXPIRED | NOTIFY_EVICTED | NOTIFY_MISS;
-	if ((sh->notify & ~others) == 0)
+	if (!notify_covers_writes(sh))
 		return 0;
 	const bool has_room =
 		log_bytes <= LOG_BYTES_MAX && log_bytes <= memory_room(sh) / ROOM_SHARE;
