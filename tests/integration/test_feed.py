@@ -255,6 +255,17 @@ def test_messages_are_fed_but_not_keyspace_events(start, replica_of):
     assert [subscriber.read()[-2:] for _ in range(10)] == [[b"news", b"%d" % i] for i in range(10)]
 
 
+def test_each_write_of_a_pipeline_raises_its_event_on_a_replica(start, replica_of):
+    node = start("one_shard", notify_keyspace_events="KA")
+    wire, replica = node.wire(), replica_of(node)
+    await_caught_up(node, replica)
+    subscriber = replica.wire()
+    subscriber("CONFIG", "SET", "notify-keyspace-events", "KA")
+    subscriber("PSUBSCRIBE", "__keyspace@*")
+    wire.pipeline([["SADD", "set", i] for i in range(300)] + [["SET", "end", 1]])
+    assert list(iter(lambda: subscriber.read()[-1], b"set")) == [b"sadd"] * 300
+
+
 def test_a_database_is_tested_once(start, replica_of):
     node = start("one_shard")
     wire, replica = node.wire(), replica_of(node)

@@ -73,13 +73,9 @@ static inline bool may_share(const struct worker *w, const struct command *cmd, 
 					     : kind_of(cmd->id) != KIND_ALONE;
 }
 
-/* A peer raises one event for a transaction's consecutive changes of the same kind to a key. */
-static bool has_events_on_peers(const struct worker *w)
-{
-	return w->gossip != NULL && notify_covers_writes(&w->shard);
-}
-
-/* Asks once for all requests that have been read ahead what serve_admits() asks for each. */
+/* Asks once for all requests that have been read ahead what serve_admits() asks for each.
+ * With keyspace events there are no runs, because a peer or a Redis replica raises only one event
+ * for a transaction's consecutive changes of the same kind to a key. */
 static bool may_begin(struct worker *w, const struct link *l, const struct request_head *first,
 		      const struct exec *x)
 {
@@ -90,7 +86,7 @@ static bool may_begin(struct worker *w, const struct link *l, const struct reque
 	return first->kind == REQUEST_SINGLE && !(first->flags & ~SHARED_FLAGS) &&
 	       may_share(w, x->cmd, x->argc, x->argv) && !l->is_dead &&
 	       command_may_share_time(w->settings.slowlog_log_slower_than) &&
-	       !has_events_on_peers(w) && causal_refusal(w, &write) == NULL &&
+	       !notify_covers_writes(&w->shard) && causal_refusal(w, &write) == NULL &&
 	       (!w->checks_ownership || ownership_leads_all()) &&
 	       serve_memory_refusal(w, &write, false) == NULL;
 }
